@@ -98,6 +98,15 @@ def test_the_belt_is_rendered_and_adapted_to_under_other_names(monkeypatch):
     assert model.classes.index("conveyor") > 0
 
 
+def test_each_way_to_use_video_trains_another_model_from_the_same_student(monkeypatch):
+    monkeypatch.setattr(domain_sets, "BELT", {"belt_sim": (False, 4, 1), "belt_real": (True, 1, 24)})
+    ways = ["warped", "stcl", "clips", "aligned"]
+    assert accuracy.main(["--work", "work", "--pairs", "belt", "--rows", *ways]) == 0
+    models = {way: cf.load_model(f"work/models/belt-{way}-0") for way in ways}
+    assert len({module_hash(model.network) for model in models.values()}) == len(ways)
+    assert [way for way, model in models.items() if model.network.past] == ["clips"]
+
+
 def test_next_week_goes_on_with_the_other_cameras():
     measure("--pairs cctv_half --rows next_week")
     read = Path("work/models/cctv_half-next_week-0/.work/paths.yaml").read_text()

@@ -11,7 +11,7 @@ from crossfade.adaptation.footage import FOOTAGE
 from crossfade.adaptation.layout import WORK, ResultWorkspace
 from crossfade.adaptation.params import NETWORK, PAIR, TEACHER
 from crossfade.config.presets import merged, preset
-from crossfade.config.schema import FILE, Recipe, read_params
+from crossfade.config.schema import FILE, Params, Recipe, read_params
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import Domain
 from crossfade.data.estimate_optical_flow import estimate_data_set
@@ -33,10 +33,13 @@ from crossfade.training.trainer import Trainer
 OVER_TIME: dict[str, dict[str, Any]] = {
     "warped": {},
     "no_time": {},
+    "stcl": {},
     "clips": {"temporal": "fusion", "method": {"mixing": {"directions": ["S->S", "S->T", "T->S", "T->T"]}}},
     "aligned": {"method": {"alignment": {"kind": "mmd", "spans": [1]}}},
 }
-"""The ways to use video, with what they change in the recipe; the first two change the pseudo-labels."""
+"""The ways to use video, with what they change in the recipe. The first two change the pseudo-labels instead."""
+WITH_STCL = ("stcl", "clips", "aligned")
+"""The ways in which STCL takes the place of the default student's method."""
 
 
 def train_supervised(result: Path, out: Path, seed: int, frames: Path | None = None) -> None:
@@ -74,12 +77,21 @@ def train_over_time(result: Path, out: Path, seed: int, way: str) -> None:
             teacher = params.teachers[TEACHER]
             teachers = {TEACHER: updated(teacher, vote=updated(teacher.vote, time_decay=0.0))}
             label(work, params.model_copy(update={"teachers": teachers}), PAIR, TEACHER, NETWORK, seed, runtime, False)
-        (name,) = params.recipes
-        recipe = Recipe(**merged(params.recipe(name).model_dump(exclude_unset=True), OVER_TIME[way]))
-        run = Run.adaptation(pair, params.model_copy(update={"recipes": {name: recipe}}), name, seed)
+        run = _adaptation(pair, params, seed, way)
         method, domains = method_and_domains(run, trainer := Trainer(run.training, runtime))
         trainer.fit(method, domains._replace(source=_as_clips(pair.source)) if method.network.past else domains, seed)
         save_model(out, method.deployed(), run.model, pair.label_space, pair.config.size, **run.card(method))
+
+
+def _adaptation(pair: DomainPair, params: Params, seed: int, way: str) -> Run:
+    """Describe a result's adaptation with the changes of a way, from the student that its own has started from."""
+    (name,) = params.recipes
+    options = params.recipe(name).model_dump(exclude_unset=True)
+    if way in WITH_STCL and name == "tuned_mean_teacher":
+        # An encoder that learns has no cached features of whole frames, so crops take their place.
+        options["method"] = preset("recipes", "detail_stcl")["method"] | {"whole_frames": 0.0, "self_training": 1.0}
+    changed = params.model_copy(update={"recipes": {name: Recipe(**merged(options, OVER_TIME[way]))}})
+    return replace(Run.adaptation(pair, changed, name, seed), start=Run.adaptation(pair, params, name, seed).start)
 
 
 def _as_clips(stills: Domain) -> Domain:

@@ -24,7 +24,7 @@ from crossfade import load_model, predict
 from crossfade.adaptation.layout import model_folder
 from crossfade.adaptation.pick import pick_frames
 from crossfade.adaptation.teaching import open_lesson
-from crossfade.config.students import DETAILED, WITH_DETAIL
+from crossfade.config.students import WITH_DETAIL
 from crossfade.data.images import read_image
 from crossfade.data.spacing import spread_evenly
 from crossfade.io.files import write_json, write_png
@@ -212,8 +212,7 @@ ROWS = {
     "before": Row(Trial.adapt),
 }
 STUDENTS_OF: dict[str, tuple[str | None, ...]] = {
-    **dict.fromkeys(("control", "tuned1", "tuned4", "oracle", "warped", "no_time"), (None, *WITH_DETAIL)),
-    **dict.fromkeys(("clips", "aligned"), (DETAILED,)),
+    **dict.fromkeys(("control", "tuned1", "tuned4", "oracle", *OVER_TIME), (None, *WITH_DETAIL)),
     **dict.fromkeys(PARTS, (None,)),
 }
 """The values of `--student` for the rows that not every student has."""
