@@ -46,18 +46,20 @@ from crossfade.vote.disputes import Disputes
 from crossfade.vote.doubts import open_doubts
 
 CALIBRATED = {"prior_powers": read_presets()["adapt"]["tuned_student"]["teacher"]["vote"]["prior_powers"]}
-UNCALIBRATED = {"prior_powers": (0.0,)}
+UNCALIBRATED = {"prior_powers": (0.0,), "false_likeness": -math.inf}
 ALONE = UNCALIBRATED | {"sure_likeness": math.inf, "time_decay": 0.0}
+DEFAULT = "and rejected regions"
 WAYS = {
     "by consistency": ALONE,
     "and regions": ALONE,
     "and kept regions": UNCALIBRATED | {"time_decay": 0.0},
     "and time": UNCALIBRATED,
-    "and calibration": CALIBRATED,
+    "and calibration": UNCALIBRATED | CALIBRATED,
+    DEFAULT: CALIBRATED,
     "likeness 0.55": CALIBRATED | {"min_likeness": 0.55},
     "likeness 0.75": CALIBRATED | {"min_likeness": 0.75},
 }
-"""What each way changes in the vote's options. The first ignores the regions; "and calibration" is the default."""
+"""What each way changes in the vote's options. The first ignores the regions."""
 
 
 def scores(result: Path, frames: LabeledSet) -> dict[str, float]:
@@ -84,7 +86,7 @@ def scores(result: Path, frames: LabeledSet) -> dict[str, float]:
     found = {name: miou(replace(plain, scores={name: 1.0})) for name in plain.scores}
     found["best candidate"] = max(found.values())
     found |= {way: miou(vote) for way, vote in votes.items()}
-    doubts, answered = open_doubts(disputes, plain.credible), found["and calibration"]
+    doubts, answered = open_doubts(disputes, votes[DEFAULT]), found[DEFAULT]
     true_ids = ((each, int(truth[each.frame][pixel_at(each.point, pair.target.size)])) for each in doubts)
     if answers := [LabeledPoint(places[each.frame], *each.point, k) for each, k in true_ids if k != IGNORE]:
         answered = miou(vote_with(CALIBRATED, find_disputes(labeling, Runtime(device="cpu"), answers)))

@@ -205,7 +205,7 @@ adapt:
     teacher:
       rules: {patch_weight: 1.0}   # where regions fail, the detail branch draws the outlines
       vote:
-        candidates: [teacher, refined_teacher, source_model, recolored]
+        candidates: [teacher, refined_teacher, recolored]
         prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
         dispute: 1.0
   trained_head:        # it has learned from many frames before

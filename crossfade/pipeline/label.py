@@ -91,7 +91,7 @@ def _label_by_vote(labeling: Labeling, config: VoteConfig, labeler: Labeler, fol
                 yield without_islands(labels, surfaces_of(target), labeling.config.refine.islands)
 
     written = write_labels(count_all, target, places, folder, "pseudo-labels")
-    doubts = open_doubts(disputes, vote.credible)
+    doubts = open_doubts(disputes, vote)
     summary = labeler.finish(written, folder, [draw_doubts(doubts, stored.read, written, chosen)] if doubts else [])
     summary["notes"] += vote.notes(sum(share for *_, share in summary["classes"]))
     summary["warnings"] = doubt_notes(doubts, labeling.pair.classes)

@@ -116,6 +116,10 @@ class OfflineConfig(RefinementConfig):
         return self.model_copy(update={"scales": default.scales, "flip": default.flip})
 
 
+DISPUTED_LIKENESS = 0.6
+"""Below this likeness to its class, a region is stored as disputed even if all candidates agree on it."""
+
+
 class VoteConfig(Section):
     """Who votes on the pseudo-labels, and how the votes are counted.
 
@@ -128,8 +132,10 @@ class VoteConfig(Section):
             does. A model of the source overlooks a rare class more often than it invents one, so training on its own
             labels would erode the class.
         min_likeness: From this likeness to its class on, a disputed region counts for the candidate that has found it,
-            and below it against that one. Undisputed regions have a mean likeness of 1.
+            and below it against that one. The class's examples in the target have a mean likeness of 1.
         sure_likeness: From this likeness on, a disputed region wins, whatever the weight of its candidate is.
+        false_likeness: Below this likeness, regions become background even if all candidates agree on them, provided
+            that they make up a tenth of what a candidate finds of their class.
         time_decay: In a video, the votes of the next labeled frame count by this factor where optical flow tracks a
             pixel there, those of the one after it by its square, and so on in both directions; 0: they do not.
         prior_powers: A student overstates rare classes. So its probabilities are multiplied by the classes' shares of
@@ -145,6 +151,7 @@ class VoteConfig(Section):
     dispute: float = Field(default=0.2, gt=0.0, le=1.0)
     min_likeness: float = 0.65
     sure_likeness: float = 0.9
+    false_likeness: float = Field(default=0.45, le=DISPUTED_LIKENESS)
     time_decay: float = Field(default=0.8, ge=0.0, le=1.0)
     prior_powers: tuple[Annotated[float, Field(ge=0.0, le=4.0)], ...] = Field(default=(0.0,), min_length=1)
 

@@ -8,7 +8,7 @@ memorized these frames.
 """
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Self
 
@@ -52,6 +52,7 @@ class Vote:
         factors: each one's "scale_consistency" and "region_score".
         kept: the disputed regions that win whoever has found them, by the images of their frames.
         powers: for each student, the power of the classes' shares by which its probabilities are weighed.
+        rejected: like `kept`, the regions whose votes go to the class `background`.
     """
 
     config: VoteConfig
@@ -62,6 +63,8 @@ class Vote:
     factors: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
     kept: Mapping[str, Sequence[Dispute]] = field(default_factory=dict)
     powers: Mapping[str, float] = field(default_factory=dict)
+    rejected: Mapping[str, Sequence[Dispute]] = field(default_factory=dict)
+    background: int | None = None
 
     @classmethod
     def of(
@@ -90,14 +93,11 @@ class Vote:
         if labeled is not None:
             accuracy = scorers[1](predict, config.candidates)
             scores = {name: (scores[name] + accuracy[name]) / 2 for name in scores}
-        kept: dict[str, list[Dispute]] = {}
-        for each in disputes.regions:
-            if (each.belief(config.sure_likeness) or 0) > 0.5:
-                video, k = places[each.frame]
-                kept.setdefault(video.frames[k].image, []).append(each)
+        kept = _by_image((each for each in disputes.regions if (each.belief(config.sure_likeness) or 0) > 0.5), places)
+        rejected = _by_image(disputes.rejected(config.false_likeness), places)
         students = [name for name in config.candidates if not CANDIDATES[name].follows_teacher]
         powers = {name: best_power(predict, name, config.prior_powers, places, scorers) for name in students}
-        return cls(config, scores, class_pixels, size, labeled, factors, kept, powers)
+        return cls(config, scores, class_pixels, size, labeled, factors, kept, powers, rejected, disputes.background)
 
     @property
     def weights(self) -> dict[str, float]:
@@ -179,16 +179,21 @@ class Vote:
 
     def _ballots(self, prediction: Prediction, place: Place) -> Tensor:
         """Return the votes (2 K, h, w) of all candidates, followed by those that do not follow the teacher."""
-        grid = grid_of(self.size)
+        grid, image = grid_of(self.size), place[0].frames[place[1]].image
+        regions, rejected = self.kept.get(image, ()), self.rejected.get(image, ())
+        masks = prediction.masks(grid) if regions or rejected else {}
 
         def cast(name: str) -> Tensor:
-            return calibrated(prediction.resized(name, grid), self.class_pixels, self.powers.get(name, 0.0))
+            own = calibrated(prediction.resized(name, grid), self.class_pixels, self.powers.get(name, 0.0))
+            if false := [each.mask(masks[name]) for each in rejected if each.candidate == name]:
+                own[:, torch.from_numpy(np.any(false, 0))] = torch.eye(len(own))[self.background][:, None]
+            return own
 
         votes, alone = ballots = torch.zeros(2, len(self.class_pixels), *grid)
         for name, weight in self.weights.items():
             (votes if CANDIDATES[name].follows_teacher else ballots).add_(weight * cast(name))
-        if regions := self.kept.get(place[0].frames[place[1]].image):
-            masks, found, finders = prediction.masks(grid), torch.zeros_like(votes), torch.zeros(grid)
+        if regions:
+            found, finders = torch.zeros_like(votes), torch.zeros(grid)
             for name, answer in dict.fromkeys((each.candidate, each.answer) for each in regions):
                 own = [each.mask(masks[name]) for each in regions if (each.candidate, each.answer) == (name, answer)]
                 finders += (inside := torch.from_numpy(np.any(own, 0)))
@@ -205,3 +210,11 @@ class Vote:
         if prediction.answered is not None:
             decided = decided.maximum(upsample(prediction.answered.cpu()[None, None], grid)[0, 0])
         return votes.lerp(taught, decided), alone * (1 - decided)
+
+
+def _by_image(regions: Iterable[Dispute], places: Sequence[Place]) -> dict[str, list[Dispute]]:
+    found: dict[str, list[Dispute]] = {}
+    for each in regions:
+        video, k = places[each.frame]
+        found.setdefault(video.frames[k].image, []).append(each)
+    return found

@@ -1,6 +1,7 @@
-"""The regions about which the candidates differ, as the stage `candidates` stores them, and the scores from them."""
+"""The disputed regions of the candidates, as the stage `candidates` stores them, and the scores from them."""
 
 import math
+from collections import defaultdict
 from collections.abc import Sequence
 
 import cv2
@@ -12,16 +13,18 @@ from crossfade.teachers.answers.marks import Corner, pixel_at
 
 SOFTNESS = 0.05
 """The odds that a region has its class grow by a factor of e with so much likeness."""
+UNUSUAL = 0.1
+"""So much of a class may be unlike it and still be true, such as an object in an overexposed frame."""
 
 
-class Dispute(BaseModel):
-    """A connected area of one class in the mask of a `candidate`, which is `missed_by` others.
+class Dispute(BaseModel, frozen=True):
+    """A connected area of one class in the mask of a `candidate`, which is `missed_by` others or unlike its class.
 
     Attributes:
         frame: its position among the frames that the teacher chooses.
         point: (x, y) deep inside it, as fractions of the frame's width and height.
         area: in cells of the vote.
-        likeness: to the class `label`; undisputed regions have 1 on average. None if there is none to compare with.
+        likeness: to the class `label`; its examples in the target have 1 on average. None if it has none there.
         answer: whether it has that class, if a person has answered about a region like it.
         group: a number that it shares with the regions like it.
     """
@@ -49,20 +52,36 @@ class Dispute(BaseModel):
 
 
 class Disputes(BaseModel):
-    """The disputed `regions`, the largest first, and the whole `areas` that each candidate gives each class."""
+    """The disputed `regions`, the largest first, and the whole `areas` that each candidate gives each class.
+
+    `background` is the id of the class that takes all other things, if there is one.
+    """
 
     areas: dict[str, list[int]] = {}
     regions: list[Dispute] = []
+    background: int | None = None
+
+    def rejected(self, false_likeness: float) -> list[Dispute]:
+        """List the look-alikes, which go to the background: they are unlike their class, and nobody confirms it."""
+        if self.background is None:
+            return []
+        judged = [(each.likeness, each) for each in self.regions if each.likeness is not None and not each.answer]
+        unlike = [each for likeness, each in judged if likeness < false_likeness]
+        shares: defaultdict[tuple[str, int], float] = defaultdict(float)
+        for each in unlike:
+            shares[each.candidate, each.label] += each.area / self.areas[each.candidate][each.label]
+        return [each for each in unlike if shares[each.candidate, each.label] >= UNUSUAL]
 
     def region_scores(self, min_likeness: float, classes: Sequence[int]) -> dict[str, float]:
         """Estimate each candidate's mIoU in some classes as if its borders were exact.
 
         It loses by its regions that are unlike their class, and by missing those of the others that are like theirs.
+        A mistake that all share tells none of them apart.
         """
         names, areas = [*self.areas], np.array([*self.areas.values()], float)
         invented, missed = np.zeros_like(areas), np.zeros((len(names), *areas.shape))
         for each in self.regions:
-            if (belief := each.belief(min_likeness)) is not None:
+            if each.missed_by and (belief := each.belief(min_likeness)) is not None:
                 finder = names.index(each.candidate)
                 invented[finder, each.label] += (1 - belief) * each.area
                 missed[finder, [*map(names.index, each.missed_by)], each.label] += belief * each.area

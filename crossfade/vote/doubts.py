@@ -1,7 +1,7 @@
-"""What the vote leaves in doubt: the classes about which credible candidates differ much, with examples."""
+"""What the vote leaves in doubt: the classes of which credible candidates find many disputed regions."""
 
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 
 import cv2
 import numpy as np
@@ -11,6 +11,7 @@ from crossfade import visualization
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.fonts import drawn_name
 from crossfade.teachers.overview import PREVIEW, labeled_places
+from crossfade.vote.count import Vote
 from crossfade.vote.disputes import Dispute, Disputes
 from crossfade.vote.predictions import Predict, grid_of
 
@@ -22,12 +23,16 @@ SIDE, OUTLINE = 240, (255, 0, 255)
 """The size of an example's picture, and the color of its outline."""
 
 
-def open_doubts(disputes: Disputes, credible: Collection[str]) -> list[Dispute]:
-    """Return the largest region of each of the largest groups that are in doubt, and that no answer has settled."""
+def open_doubts(disputes: Disputes, vote: Vote) -> list[Dispute]:
+    """Return the largest region of each of the largest groups that are in doubt, and that no answer has settled.
+
+    A credible candidate has found such a region, and another one misses it, or the vote rejects it.
+    """
     areas: Counter[tuple[str, int]] = Counter()
-    regions = []
+    regions, credible, rejected = [], vote.credible, {*disputes.rejected(vote.config.false_likeness)}
     for each in disputes.regions:
-        if each.answer is None and each.candidate in credible and any(name in credible for name in each.missed_by):
+        is_disputed = each in rejected or not credible.isdisjoint(each.missed_by)
+        if each.answer is None and each.candidate in credible and is_disputed:
             areas[each.candidate, each.label] += each.area
             regions.append(each)
     shares: dict[int, float] = {}
@@ -45,7 +50,7 @@ def doubt_notes(doubts: Sequence[Dispute], classes: Sequence[str]) -> list[str]:
     """Warn of some doubts, in at most one note."""
     names = ", ".join(dict.fromkeys(classes[each.label] for each in doubts))
     note = (
-        f"The candidates differ much about {names}, so the vote may be wrong. Check the disputed regions at the end of "
+        f"Many regions of {names} are disputed, so the vote may be wrong. Check the examples at the end of "
         f"{PREVIEW}. To settle them, label a few frames, or answer the first questions of crossfade review --teach "
         "on a result of crossfade adapt."
     )

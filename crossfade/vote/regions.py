@@ -1,4 +1,4 @@
-"""Find the regions about which the candidates differ, and measure how much each resembles its supposed class.
+"""Measure how much the candidates' regions resemble their supposed classes, and list those that are disputed.
 
 A region is a connected area of one class in a candidate's mask. A model of the source takes for its objects whatever
 the source has never shown as background. A frozen encoder has seen such things, so its features tell a hydrant from the
@@ -21,6 +21,7 @@ from crossfade.data.rest import rest_class
 from crossfade.data.spacing import spread_evenly
 from crossfade.teachers.answers.marks import innermost, pixel_at
 from crossfade.teachers.base import LabeledPoint
+from crossfade.teachers.config import DISPUTED_LIKENESS
 from crossfade.teachers.regions.similarity import DomainEmbeddings
 from crossfade.teachers.select import varied_frames
 from crossfade.vote.disputes import Dispute, Disputes
@@ -28,6 +29,9 @@ from crossfade.vote.predictions import Predict, grid_of
 
 MIN_OVERLAP = 0.25
 """A candidate misses a region if it gives less of it the same class. With more, the two differ about its border."""
+TRUST = 6
+"""An agreed region counts as an example by its area, times its cosine with the source's examples to this power. All
+candidates have learned the same source, so they also agree on look-alikes, such as dark hair for a pupil."""
 MAX_PER_FRAME = 32
 """So many of a candidate's disputed regions in a frame are judged, the largest first."""
 SAME_THING = 0.5
@@ -90,19 +94,21 @@ class RegionJudge:
             _settled(region, embedding, verdicts).model_copy(update={"group": group})
             for (region, embedding), group in zip(found, _groups(found), strict=True)
         ]
-        classes = len(self._target.label_space.classes)
-        return Disputes(areas={name: each[:classes].tolist() for name, each in areas.items()}, regions=regions)
+        classes = self._target.label_space.classes
+        totals = {name: each[: len(classes)].tolist() for name, each in areas.items()}
+        return Disputes(areas=totals, regions=regions, background=rest_class(classes))
 
     def _prototypes(self, source: Domain, frames: int) -> Tensor:
-        """Return each class's direction (256, C), scaled so that its undisputed regions have a mean likeness of 1.
+        """Return each class's direction (256, C), scaled so that its agreed regions have a mean likeness of 1.
 
         It is NaN for a class without any: only these tell how far real things are from the source's.
         """
         places = spread_evenly(varied_frames(source, frames, labeled=True), EXAMPLE_FRAMES)
         embed = self._embeddings(source, places).of
-        labeled = _class_means(self._regions(source.label_of(*at), embed(at)) for at in places)
-        agreed = _class_means(self._regions(_agreed(self._masks(at)), self._embed(at)) for at in self._examples)
-        directions = F.normalize(labeled.nan_to_num()) + F.normalize(agreed)
+        labeled = F.normalize(_class_means(self._regions(source.label_of(*at), embed(at)) for at in places))
+        shared = (self._regions(_agreed(self._masks(at)), self._embed(at)) for at in self._examples)
+        agreed = _class_means(_trusted(each, labeled) for each in shared)
+        directions = labeled.nan_to_num() + F.normalize(agreed)
         return directions / (directions * agreed).sum(1, keepdim=True)
 
     def _regions(self, ids: NDArray[np.uint8], patches: Tensor) -> _Regions:
@@ -137,27 +143,27 @@ class RegionJudge:
 def _disputed(
     regions: _Regions, prototypes: Tensor, masks: Masks, name: str, frame: int
 ) -> list[tuple[Dispute, Tensor]]:
-    """List those regions of the candidate `name` that another one misses, each with its embedding."""
+    """List those regions of the candidate `name` that another one misses or that are unlike their class."""
     numbers, areas = regions.numbers, regions.areas.numpy()
+    likeness = (regions.embeddings * prototypes[regions.classes]).sum(1)
     misses = {
         other: np.bincount(numbers[ids == masks[name]], minlength=len(areas)) < MIN_OVERLAP * areas
         for other, ids in masks.items()
     }
-    disputed = [k for k in np.argsort(-areas, kind="stable") if k and any(each[k] for each in misses.values())]
+    is_disputed = np.any([*misses.values(), (likeness < DISPUTED_LIKENESS).numpy()], 0)
+    disputed = [k for k in np.argsort(-areas, kind="stable") if k and is_disputed[k]]
     found = []
     for k in disputed[:MAX_PER_FRAME]:
-        label, embedding = int(regions.classes[k]), regions.embeddings[k].clone()
-        likeness = embedding @ prototypes[label]
         region = Dispute(
             candidate=name,
             missed_by=tuple(other for other in misses if misses[other][k]),
             frame=frame,
             point=innermost(numbers == k),
-            label=label,
+            label=int(regions.classes[k]),
             area=int(areas[k]),
-            likeness=round(float(likeness), 3) if likeness.isfinite() else None,
+            likeness=round(float(likeness[k]), 3) if likeness[k].isfinite() else None,
         )
-        found.append((region, embedding))
+        found.append((region, regions.embeddings[k].clone()))
     return found
 
 
@@ -183,6 +189,12 @@ def _groups(found: Sequence[tuple[Dispute, Tensor]]) -> list[int]:
 def _agreed(masks: Masks) -> NDArray[np.uint8]:
     ids = np.stack([*masks.values()])
     return np.where((ids == ids[0]).all(0), ids[0], np.uint8(IGNORE))
+
+
+def _trusted(regions: _Regions, examples: Tensor) -> _Regions:
+    """Weigh the areas of regions by their cosine with the `examples` (256, C), unless their class has none."""
+    cosines = (regions.embeddings * examples[regions.classes]).sum(1).nan_to_num(1.0)
+    return regions._replace(areas=regions.areas * cosines.clamp(min=0.01) ** TRUST)
 
 
 def _class_means(frames: Iterable[_Regions]) -> Tensor:

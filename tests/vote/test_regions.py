@@ -21,6 +21,7 @@ GREEN, BLUE, YELLOW = 1, 2, 3
 NAMES = "teacher", "source_model"
 THING, INSIDE, POINT = np.s_[18:28, 30:42], (22, 36), (0.75, 0.7)
 """A second block, which only the target shows, and a pixel and a point of it."""
+ON_BACKGROUND = "wall", "background", "block", "other block"
 
 
 def with_thing(k, label=BLUE):
@@ -55,7 +56,7 @@ def vote_on(folder, color, teacher, student, answer=None, classes=SPACE.classes,
     vote = Vote.of(VoteConfig(candidates=NAMES, **options), predict, places, disputes, (700, 700, 120, 0), target.size)
     assert vote.factors["source_model"]["scale_consistency"] > vote.factors["teacher"]["scale_consistency"]
     labels = {ids[INSIDE] for ids in vote.label_all(predict, target, places)}
-    return SimpleNamespace(vote=vote, labels=labels, disputes=disputes, doubts=open_doubts(disputes, vote.credible))
+    return SimpleNamespace(vote=vote, labels=labels, disputes=disputes, doubts=open_doubts(disputes, vote))
 
 
 def test_a_look_alike_is_outvoted_although_its_candidate_is_the_most_consistent(tmp_path):
@@ -91,6 +92,35 @@ def test_a_class_that_one_candidate_never_finds_has_no_evidence_and_stays_in_dou
     found = vote_on(tmp_path, BLUE, lambda k: np.minimum(scene(k), GREEN), with_thing)
     assert {each["region_score"] for each in found.vote.factors.values()} == {1}
     assert (found.labels, [each.label for each in found.doubts]) == ({BLUE}, [BLUE])
+
+
+def test_a_look_alike_on_which_all_agree_goes_to_the_background_and_is_shown(tmp_path):
+    found = vote_on(tmp_path, YELLOW, with_thing, with_thing, classes=ON_BACKGROUND)
+    assert (found.labels, [each.label for each in found.doubts]) == ({GREEN}, [BLUE])
+    assert {each["region_score"] for each in found.vote.factors.values()} == {1}
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"color": BLUE},
+        {"answer": BLUE},
+        {"false_likeness": -9},
+        {"classes": ("wall", "floor", "block", "other block")},
+    ],
+    ids=["like its class", "confirmed", "turned off", "no background"],
+)
+def test_a_region_on_which_all_agree_stays(tmp_path, options):
+    options = {"color": YELLOW, "classes": ON_BACKGROUND} | options
+    found = vote_on(tmp_path, teacher=with_thing, student=with_thing, **options)
+    assert (found.labels, found.doubts) == ({BLUE}, [])
+
+
+def test_a_rare_region_that_is_unlike_its_class_counts_as_an_unusual_object(tmp_path):
+    disputes = vote_on(tmp_path, YELLOW, with_thing, with_thing, classes=ON_BACKGROUND).disputes
+    assert disputes.rejected(0.45)
+    disputes.areas = {name: [10 * area for area in areas] for name, areas in disputes.areas.items()}
+    assert not disputes.rejected(0.45)
 
 
 def test_the_background_has_no_regions(tmp_path):

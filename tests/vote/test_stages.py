@@ -125,12 +125,12 @@ def test_a_doubt_reaches_the_output_the_preview_and_the_comparison(place, monkey
     for count in (0, 1):
         monkeypatch.setattr("crossfade.pipeline.label.open_doubts", lambda found, _, count=count: found.regions[:count])
         labeled(place)
-        assert capsys.readouterr().out.count("differ much") == count
+        assert capsys.readouterr().out.count("are disputed") == count
         heights.append(len(read_image(folder, "teacher_preview.jpg")))
         run_stage(place, params(), "town", ("adapt", "own"), 0, Runtime(device="cpu", track=False))
         shutil.rmtree(folder)  # the later stages may run on another machine
         score(place, params(), "town", "own", 0)
-        assert sum("differ much" in note for note in read_comparison(place, params(), "town").notes) == count
+        assert sum("are disputed" in note for note in read_comparison(place, params(), "town").notes) == count
         shutil.rmtree(place.model("town", "own", 0))
     assert heights[0] < heights[1]
 

@@ -50,7 +50,7 @@ teachers:              # they write pseudo-labels for the target before a recipe
     preset: dinov2_names
     propagate: 0
     vote:
-      candidates: [teacher, refined_teacher, source_model, recolored]
+      candidates: [teacher, refined_teacher, recolored]
       prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
       dispute: 1.0
     rules: {patch_weight: 1.0}
