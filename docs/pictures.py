@@ -10,7 +10,7 @@ python docs/pictures.py mlflow URL        MLflow's comparison for the demo, whil
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/clusters.md
 
 drives/ holds Udacity's solidWhiteRight.mp4 and test_video.mp4 (MIT license), and drive.mp4 is the first of them.
-The README's models are those of `python -m benchmarks.accuracy --pairs dusk`, with seed 0.
+The README's models are those of `python -m benchmarks.accuracy --pairs camvid`, with seed 0.
 """
 
 import html
