@@ -3,7 +3,7 @@
 from crossfade.pipeline.train import adapt, is_newer_than_its_start
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, restore_outputs, run, runtime
-from stages.needs import check_needs
+from stages.needs import announce_time, check_needs
 
 
 def main() -> None:
@@ -14,6 +14,7 @@ def main() -> None:
     model = place.model(options.pair, options.recipe, options.seed)
     keep = restore_outputs(options.device) and is_newer_than_its_start(place, model)
     check_needs(model, options.device)
+    announce_time(options.device)
     folder = adapt(place, params, options.pair, options.recipe, options.seed, runtime(options), keep)
     print(f"model: {folder}")
 

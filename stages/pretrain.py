@@ -3,7 +3,7 @@
 from crossfade.pipeline.train import pretrain
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, restore_outputs, run, runtime
-from stages.needs import check_needs
+from stages.needs import announce_time, check_needs
 
 
 def main() -> None:
@@ -12,6 +12,7 @@ def main() -> None:
     params = load(options)
     keep = restore_outputs(options.device, only_after=Workspace().versions)  # another seed may lack a download
     check_needs(Workspace().pretrained(options.pair, options.network, options.seed), options.device)
+    announce_time(options.device)
     folder = pretrain(Workspace(), params, options.pair, options.network, options.seed, runtime(options), keep)
     print(f"wrote {folder}")
 

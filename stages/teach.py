@@ -3,7 +3,7 @@
 from crossfade.pipeline.teach import teach
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, restore_outputs, run, runtime
-from stages.needs import check_needs
+from stages.needs import announce_time, check_needs
 
 
 def main() -> None:
@@ -12,6 +12,7 @@ def main() -> None:
     params = load(options)
     restore_outputs(options.device)  # only its `vote` may have changed, or another seed may lack a download
     check_needs(Workspace().teacher(options.pair, options.teacher, options.seed), options.device)
+    announce_time(options.device)
     folder = teach(Workspace(), params, options.pair, options.teacher, options.seed, runtime(options))
     print(f"wrote {folder}")
 

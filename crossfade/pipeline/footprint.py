@@ -1,4 +1,4 @@
-"""Count the bytes of a network and of a training step on torch's meta device, whose tensors have only a shape."""
+"""Measure a network and a training step on torch's meta device, whose tensors have only a shape."""
 
 import logging
 import math
@@ -17,6 +17,7 @@ from crossfade.config.schema import Pair
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.errors import first_line
 from crossfade.methods import MethodConfig, build_method
+from crossfade.methods.base import Method
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.video_network import VideoNetwork
@@ -41,7 +42,7 @@ class Size(NamedTuple):
 def size_of(config: VideoNetworkConfig) -> Size:
     """Measure a network without allocating or downloading its weights."""
     size = Size()
-    with _as_far_as_possible("the weights of a network"):
+    with as_far_as_possible("the weights of a network"):
         network = _without_weights(config, 2)
         weights = [*network.parameters()]
         size = Size(sum(each.nbytes for each in weights), sum(each.nbytes for each in weights if each.requires_grad))
@@ -56,10 +57,9 @@ def step_bytes(model: VideoNetworkConfig, config: MethodConfig, training: Traini
     if not training.steps or training.batch * math.prod(size) < MIN_TRACED_PIXELS:
         return 0
     held, saved = 0, _SavedTensors()
-    config = config.model_copy(update={"feature_distance": None, "whole_frames": 0.0})  # they need real encoders
-    with _as_far_as_possible(f"a step of {config.name}"):
-        network = _without_weights(model, len(pair.space.classes))
-        method = build_method(config, network, pair.space.classes).to("meta")
+    with as_far_as_possible(f"a step of {config.name}"):
+        method = _method_without_weights(model, config, pair)
+        network = method.network
         weights = {*nn.ModuleList(each for each in vars(method).values() if isinstance(each, nn.Module)).parameters()}
         held = sum(each.nbytes for each in weights - {*network.parameters()})
         saved.ignored = {each.untyped_storage() for each in weights}
@@ -75,8 +75,17 @@ def step_bytes(model: VideoNetworkConfig, config: MethodConfig, training: Traini
     return held + saved.peak // (2 if training.precision == "bf16" else 1)
 
 
+def frames_per_step(model: VideoNetworkConfig, config: MethodConfig, pair: Pair) -> int:
+    """Count the frames of both domains that a method trains on in a step, with a batch of one."""
+    frames = 1
+    with as_far_as_possible(f"the frames of {config.name}"):
+        method = _method_without_weights(model, config, pair)
+        frames = method.trains * sum(len(each.offsets) for each in (method.source_needs, method.target_needs) if each)
+    return frames
+
+
 @contextmanager
-def _as_far_as_possible(what: str) -> Iterator[None]:
+def as_far_as_possible(what: str) -> Iterator[None]:
     """End a count where the code needs real tensors. The training itself reports any other error."""
     try:
         with warnings.catch_warnings(action="ignore"), torch.random.fork_rng(devices=[]):
@@ -88,6 +97,11 @@ def _as_far_as_possible(what: str) -> Iterator[None]:
 def _without_weights(config: VideoNetworkConfig, classes: int) -> VideoNetwork:
     with torch.device("meta"), WithoutInitialization():
         return build_video_network(config.untrained(), classes)
+
+
+def _method_without_weights(model: VideoNetworkConfig, config: MethodConfig, pair: Pair) -> Method:
+    config = config.model_copy(update={"feature_distance": None, "whole_frames": 0.0})  # they need real encoders
+    return build_method(config, _without_weights(model, len(pair.space.classes)), pair.space.classes).to("meta")
 
 
 def _clips(needs: ClipNeeds | None, batch: int, size: list[int]) -> Clip | None:

@@ -33,7 +33,7 @@ from crossfade.methods import MethodConfig
 from crossfade.models.factory import VideoNetworkConfig
 from crossfade.models.frame import FrameModelConfig
 from crossfade.pipeline.footprint import Size, size_of, step_bytes
-from crossfade.pipeline.workspace import Workspace
+from crossfade.pipeline.workspace import Workspace, is_missing
 from crossfade.progress import readable
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.encoded import ANY_SIZE, MIN_USED_SHARE
@@ -147,7 +147,7 @@ class Needs:
     def _add_teacher(self, params: Params, pair_name: str, name: str) -> None:
         """Add a teacher's models, and the features that its seeds share."""
         place, pair, config = self.workspace, params.pairs[pair_name], params.teachers[name]
-        missing = [folder for seed in params.seeds if _is_missing(folder := place.teacher(pair_name, name, seed))]
+        missing = [folder for seed in params.seeds if is_missing(folder := place.teacher(pair_name, name, seed))]
         if not missing or not isinstance(config, FoundationOptions):
             return
         size = _teacher_size(config)
@@ -176,7 +176,7 @@ class Needs:
         place, section = self.workspace, params.networks[network]
 
         def missing(folder: Callable[..., Path], *names: str) -> list[Path]:
-            return [each for seed in params.seeds if _is_missing(each := folder(pair, *names, seed))]
+            return [each for seed in params.seeds if is_missing(each := folder(pair, *names, seed))]
 
         def step(model: VideoNetworkConfig, method: MethodConfig, training: TrainingConfig) -> int:
             return step_bytes(model, method, training, params.pairs[pair]) if self.on_cpu else 0
@@ -228,10 +228,6 @@ def computes_on_cpu(device: str | None) -> bool:
         return device == "cpu"
     has_driver = torch.backends.cuda.is_built() and any(each.exists() for each in GPU_DRIVERS)
     return not (has_driver or torch.accelerator.is_available())
-
-
-def _is_missing(folder: Path) -> bool:
-    return not any(folder.rglob("*.json"))
 
 
 def _teacher_size(config: FoundationOptions) -> Size:

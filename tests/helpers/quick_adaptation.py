@@ -10,7 +10,7 @@ import yaml
 from helpers.small_adaptation import make_small, small_experiment
 from torch.optim.swa_utils import update_bn
 
-from crossfade.adaptation import config, forecast, page
+from crossfade.adaptation import config, page
 from crossfade.adaptation.adapt import adapt_footage
 from crossfade.data.label_space import load_label_space
 from crossfade.data.video.writer import VideoWriter
@@ -18,6 +18,7 @@ from crossfade.io.files import write_png
 from crossfade.models.checkpoint_io import save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
+from crossfade.pipeline import durations
 from crossfade.training.config import Runtime
 
 
@@ -34,7 +35,7 @@ def make_quick(patch):
     make_small(patch)
     patch.setattr(config, "experiment_text", quick_experiment)
     patch.setattr(page, "VIDEO_FRAMES", 2)
-    patch.setattr(forecast, "_seconds", lambda work: 0.01)
+    patch.setattr(durations, "_seconds", lambda work: 0.01)
 
 
 def write_model(folder, seed=0):

@@ -1,10 +1,12 @@
 """What a project says that it needs, against what it then writes; and what it refuses."""
 
+import re
 import shutil
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+import torch
 import yaml
 from dvc.fs import LocalFileSystem
 from dvc.repo import Repo
@@ -14,6 +16,7 @@ from helpers.toy_towns import SELF_TRAINING, TOWNS
 from crossfade.config.schema import read_params
 from crossfade.data import room
 from crossfade.errors import UserError
+from crossfade.pipeline import durations
 from crossfade.pipeline.needs import Needs, computes_on_cpu
 from crossfade.pipeline.prepare import make_data_set
 from crossfade.pipeline.train import train_recipe
@@ -82,6 +85,34 @@ def test_needs_are_announced_again_only_if_they_have_grown(project, monkeypatch,
         Path("params.yaml").write_text(yaml.safe_dump(RAW | {"seeds": seeds}))
         stage.check_needs(project.optical_flow("plain"))
         assert ("of disk" in capsys.readouterr().out) == is_announced
+
+
+def announced_minutes(capsys, seeds, steps=100):
+    Path("params.yaml").write_text(yaml.safe_dump(RAW | {"seeds": seeds, "adaptation": {"steps": steps, "batch": 2}}))
+    stage.announce_time("cpu")
+    found = re.search(r"take roughly (\d+) (minutes|hours) on this CPU", capsys.readouterr().out)
+    return found and int(found[1]) * (60 if found[2] == "hours" else 1)
+
+
+def test_the_time_is_announced_once_and_grows_with_the_steps_and_the_seeds(project, monkeypatch, capsys):
+    monkeypatch.setattr(durations, "_seconds", lambda work: 0.5)
+    monkeypatch.setenv("DVC_STAGE", "pretrain@town-wide-0")
+    one = announced_minutes(capsys, [0])
+    assert announced_minutes(capsys, [0]) is None
+    assert announced_minutes(capsys, [1, 2]) == pytest.approx(2 * one, abs=1)
+    longer = announced_minutes(capsys, [3], steps=100_000)
+    assert longer == pytest.approx(100_000 * 2 * 2 * durations.PASSES_PER_CROP * 0.5 / 60, rel=0.02)
+    monkeypatch.setenv("CROSSFADE_JOB", "1")
+    assert announced_minutes(capsys, [4]) is None
+
+
+def test_only_missing_results_take_time(project):
+    params, cpu = read_params(), torch.device("cpu")
+    for name, config in params.data_sets.items():
+        make_data_set(project, name, config)
+    assert not [folder for folder, seconds in durations.missing_work(project, params, cpu).items() if not seconds()]
+    train_recipe(project, params, "town", "taught", 0, Runtime(device="cpu"))
+    assert [*durations.missing_work(project, params, cpu)] == [project.evaluation("town", "taught", 0)]
 
 
 def test_a_machine_needs_the_memory_of_every_stage_and_a_job_that_of_its_own(project, monkeypatch):
