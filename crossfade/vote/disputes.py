@@ -54,19 +54,24 @@ class Dispute(BaseModel, frozen=True):
 class Disputes(BaseModel):
     """The disputed `regions`, the largest first, and the whole `areas` that each candidate gives each class.
 
-    `background` is the id of the class that takes all other things, if there is one.
+    Attributes:
+        background: the id of the class that takes all other things, if there is one.
+        source_likeness: for each class of the source, the likeness that all but the `UNUSUAL` of its true regions have
+            there. It is low if the encoder cannot tell the class, and a low likeness then proves nothing.
     """
 
     areas: dict[str, list[int]] = {}
     regions: list[Dispute] = []
     background: int | None = None
+    source_likeness: dict[int, float] = {}
 
     def rejected(self, false_likeness: float) -> list[Dispute]:
         """List the look-alikes, which go to the background: they are unlike their class, and nobody confirms it."""
         if self.background is None:
             return []
         judged = [(each.likeness, each) for each in self.regions if each.likeness is not None and not each.answer]
-        unlike = [each for likeness, each in judged if likeness < false_likeness]
+        limits = {k: min(usual, false_likeness) for k, usual in self.source_likeness.items()}
+        unlike = [each for likeness, each in judged if likeness < limits.get(each.label, -math.inf)]
         shares: defaultdict[tuple[str, int], float] = defaultdict(float)
         for each in unlike:
             shares[each.candidate, each.label] += each.area / self.areas[each.candidate][each.label]

@@ -24,7 +24,7 @@ from crossfade.teachers.base import LabeledPoint
 from crossfade.teachers.config import DISPUTED_LIKENESS
 from crossfade.teachers.regions.similarity import DomainEmbeddings
 from crossfade.teachers.select import varied_frames
-from crossfade.vote.disputes import Dispute, Disputes
+from crossfade.vote.disputes import UNUSUAL, Dispute, Disputes
 from crossfade.vote.predictions import Predict, grid_of
 
 MIN_OVERLAP = 0.25
@@ -80,7 +80,8 @@ class RegionJudge:
 
     def disputes(self, source: Domain, source_frames: int, answers: Sequence[LabeledPoint] = ()) -> Disputes:
         """List the disputed regions; an answer settles those that resemble the region in which it lies."""
-        prototypes = self._prototypes(source, source_frames)
+        examples = self._true_regions(source, source_frames)
+        prototypes = self._prototypes(examples)
         areas: dict[str, Tensor] = {}
         found: list[tuple[Dispute, Tensor]] = []
         for frame, place in enumerate(self._places):
@@ -96,16 +97,20 @@ class RegionJudge:
         ]
         classes = self._target.label_space.classes
         totals = {name: each[: len(classes)].tolist() for name, each in areas.items()}
-        return Disputes(areas=totals, regions=regions, background=rest_class(classes))
+        usual = _usual_likeness(examples)
+        return Disputes(areas=totals, regions=regions, background=rest_class(classes), source_likeness=usual)
 
-    def _prototypes(self, source: Domain, frames: int) -> Tensor:
+    def _true_regions(self, source: Domain, frames: int) -> list[_Regions]:
+        places = spread_evenly(varied_frames(source, frames, labeled=True), EXAMPLE_FRAMES)
+        embed, dropped = self._embeddings(source, places).of, np.zeros((0, 0), np.int64)  # the numbers are large
+        return [self._regions(source.label_of(*at), embed(at))._replace(numbers=dropped) for at in places]
+
+    def _prototypes(self, source: Sequence[_Regions]) -> Tensor:
         """Return each class's direction (256, C), scaled so that its agreed regions have a mean likeness of 1.
 
         It is NaN for a class without any: only these tell how far real things are from the source's.
         """
-        places = spread_evenly(varied_frames(source, frames, labeled=True), EXAMPLE_FRAMES)
-        embed = self._embeddings(source, places).of
-        labeled = F.normalize(_class_means(self._regions(source.label_of(*at), embed(at)) for at in places))
+        labeled = F.normalize(_class_means(source))
         shared = (self._regions(_agreed(self._masks(at)), self._embed(at)) for at in self._examples)
         agreed = _class_means(_trusted(each, labeled) for each in shared)
         directions = labeled.nan_to_num() + F.normalize(agreed)
@@ -195,6 +200,19 @@ def _trusted(regions: _Regions, examples: Tensor) -> _Regions:
     """Weigh the areas of regions by their cosine with the `examples` (256, C), unless their class has none."""
     cosines = (regions.embeddings * examples[regions.classes]).sum(1).nan_to_num(1.0)
     return regions._replace(areas=regions.areas * cosines.clamp(min=0.01) ** TRUST)
+
+
+def _usual_likeness(frames: Sequence[_Regions]) -> dict[int, float]:
+    """Compare each true region with the others of its class, and return each class's quantile at `UNUSUAL`."""
+    classes, areas = torch.cat([each.classes for each in frames]), torch.cat([each.areas for each in frames])
+    embeddings, usual = torch.cat([each.embeddings for each in frames]), {}
+    for k in sorted({*classes.tolist()} - {IGNORE}):
+        own, shares = embeddings[classes == k], F.normalize(areas[classes == k].float(), 1, 0)
+        mean = shares @ own
+        likeness = (own * F.normalize(mean - shares[:, None] * own, eps=1e-4)).sum(1) / mean.norm().clamp(min=1e-4)
+        lowest, order = likeness.sort()
+        usual[k] = round(float(lowest[shares[order].cumsum(0) >= UNUSUAL][0]), 3)
+    return usual
 
 
 def _class_means(frames: Iterable[_Regions]) -> Tensor:
