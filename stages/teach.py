@@ -3,7 +3,8 @@
 from crossfade.pipeline.teach import teach
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, restore_outputs, run, runtime
-from stages.needs import announce_time, check_needs
+from stages.duration import announce_time
+from stages.needs import check_needs
 
 
 def main() -> None:

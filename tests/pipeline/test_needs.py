@@ -24,6 +24,7 @@ from crossfade.pipeline.workspace import Workspace
 from crossfade.training.checkpoint import Checkpoints
 from crossfade.training.config import Runtime
 from stages import needs as stage
+from stages.duration import announce_time
 
 pytestmark = pytest.mark.slow
 
@@ -89,7 +90,7 @@ def test_needs_are_announced_again_only_if_they_have_grown(project, monkeypatch,
 
 def announced_minutes(capsys, seeds, steps=100):
     Path("params.yaml").write_text(yaml.safe_dump(RAW | {"seeds": seeds, "adaptation": {"steps": steps, "batch": 2}}))
-    stage.announce_time("cpu")
+    announce_time("cpu")
     found = re.search(r"take roughly (\d+) (minutes|hours) on this CPU", capsys.readouterr().out)
     return found and int(found[1]) * (60 if found[2] == "hours" else 1)
 
