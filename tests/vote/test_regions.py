@@ -37,7 +37,7 @@ def by_color(domain, places):
     return SimpleNamespace(of=embed)
 
 
-def vote_on(folder, color, teacher, student, answer=None, classes=SPACE.classes, **options):
+def vote_on(folder, color, teacher, student, answer=None, classes=SPACE.classes, embeddings=by_color, **options):
     """The student is perfectly consistent, and the teacher's borders move by a pixel with the scale."""
     source, target = video_on_disk(folder / "source"), video_on_disk(folder / "target", 4, labeled=False)
     target = replace(target, label_space=replace(SPACE, classes=classes))
@@ -52,7 +52,7 @@ def vote_on(folder, color, teacher, student, answer=None, classes=SPACE.classes,
         return Prediction(dict(zip(NAMES, sure, strict=True)))
 
     answers = [] if answer is None else [LabeledPoint(places[0], *POINT, answer)]
-    disputes = RegionJudge(target, places, predict, NAMES, by_color).disputes(source, 8, answers)
+    disputes = RegionJudge(target, places, predict, NAMES, embeddings).disputes(source, 8, answers)
     vote = Vote.of(VoteConfig(candidates=NAMES, **options), predict, places, disputes, (700, 700, 120, 0), target.size)
     assert vote.factors["source_model"]["scale_consistency"] > vote.factors["teacher"]["scale_consistency"]
     labels = {ids[INSIDE] for ids in vote.label_all(predict, target, places)}
@@ -121,6 +121,19 @@ def test_a_rare_region_that_is_unlike_its_class_counts_as_an_unusual_object(tmp_
     assert disputes.rejected(0.45)
     disputes.areas = {name: [10 * area for area in areas] for name, areas in disputes.areas.items()}
     assert not disputes.rejected(0.45)
+
+
+def test_nothing_is_rejected_by_an_encoder_that_cannot_tell_the_class_in_the_source(tmp_path):
+    def by_chance(domain, places):
+        def embed(place):
+            return torch.randn(8, *domain.size, generator=torch.Generator().manual_seed(place[1]))[:, ::2, ::2]
+
+        return SimpleNamespace(of=embed)
+
+    found = vote_on(tmp_path, BLUE, with_thing, with_thing, classes=ON_BACKGROUND, embeddings=by_chance)
+    assert found.disputes.source_likeness[BLUE] < 0
+    assert not found.disputes.rejected(0.45)
+    assert found.disputes.model_copy(update={"source_likeness": {BLUE: 1.0}}).rejected(0.45)
 
 
 def test_the_background_has_no_regions(tmp_path):
