@@ -109,6 +109,7 @@ def test_each_way_to_retrain_a_result_gives_another_model(tmp_path, monkeypatch)
     train_supervised(result, rows / "tuned", 0, tmp_path / "few")
     for way in OVER_TIME:
         train_over_time(result, rows / way, 0, way)
-    models = [load_model(folder) for folder in (result / ".work/student", *rows.iterdir())]
-    assert len({model.description["weights"]["sha256"] for model in models}) == 3 + len(OVER_TIME)
+    weights = {folder.name: load_model(folder).description["weights"]["sha256"] for folder in rows.iterdir()}
+    assert len({*weights.values()}) == 2 + len(OVER_TIME)
+    assert weights["stcl"] == load_model(result / ".work/student").description["weights"]["sha256"]  # its own method
     assert load_model(rows / "clips").network.past == 1
