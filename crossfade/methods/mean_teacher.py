@@ -32,16 +32,20 @@ from crossfade.losses.cross_entropy import cross_entropy
 from crossfade.losses.dice import dice_loss
 from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.ema_teacher import TeacherSource, frozen_copy, update_ema
-from crossfade.methods.components.forward import supervised_terms
+from crossfade.methods.components.forward import enlarged_cross_entropy
 from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
 from crossfade.methods.components.mixing import class_mask, pick_classes, present_classes
 from crossfade.methods.components.whole_frames import WholeFrames
 from crossfade.models.batch_norm import batch_norms, copy_statistics
+from crossfade.models.frame.base import FrameOutput
 from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.video_network import VideoNetwork
 
 AUX_WEIGHT = 0.5
 """The weight of the head's own logits, which a memory of key frames learns from."""
+SHARPNESS = 4
+"""The factor of the logits in the Dice loss, which then scores the mask and not the probabilities. Without it, a faint
+class can sink just below the threshold at almost no cost, and vanish."""
 AVERAGED = 1 / 6
 """The share of the steps that the average of the weights spans, so that a longer training needs no other decay."""
 NEW_STATISTICS = 0.5
@@ -155,9 +159,9 @@ class MeanTeacher(Method):
             crops.append(self._pasted(zoomed_crops(source, p.geometric), labeled))
         batch = photometric(collate(crops), p.photometric)
 
-        weights = self.true_weight(batch.labels_now)
         with self._encoder_frozen(p.new_head or step >= first_whole):
-            _, terms = supervised_terms(self.network, batch, "crops", AUX_WEIGHT, weights, dice_weight=p.dice_weight)
+            output = self.network.frame(batch.now)
+        terms = self._terms("crops", output, batch.labels_now, self.true_weight(batch.labels_now))
         if target is not None and step >= first_whole:
             terms |= self._whole_frame_terms(target)
         return StepOutput(terms)
@@ -167,13 +171,18 @@ class MeanTeacher(Method):
         if not (frames := [each for each in target.uncropped if (each.labels_now != IGNORE).any()]):
             return {}
         crops, labels, patches = self._whole_frames.sample(frames, (target.now.shape[2], target.now.shape[3]))
-        output = self.network.frame.decode(crops)
-        assert output.aux is not None
-        return {
-            "whole_frames": cross_entropy(output.logits, labels) + AUX_WEIGHT * cross_entropy(output.aux, labels),
-            "whole_frames_dice": self.config.dice_weight * dice_loss(output.logits, labels),
-            "patches": batch_loss(self.network.frame, patches)[0],
-        }
+        terms = self._terms("whole_frames", self.network.frame.decode(crops), labels)
+        return terms | {"patches": batch_loss(self.network.frame, patches)[0]}
+
+    def _terms(
+        self, name: str, output: FrameOutput, labels: Tensor, weights: Tensor | None = None
+    ) -> dict[str, Tensor]:
+        """Compute the losses on enlarged logits: they have to see that enlarging thins out lines of a few pixels."""
+        logits = self.network.enlarged(output.logits, (labels.shape[1], labels.shape[2]))
+        terms = {name: cross_entropy(logits, labels, weights)}
+        if output.aux is not None:
+            terms[f"{name}_aux"] = AUX_WEIGHT * enlarged_cross_entropy(self.network, output.aux, labels, weights)
+        return terms | {f"{name}_dice": self.config.dice_weight * dice_loss(SHARPNESS * logits, labels)}
 
     @torch.no_grad()
     def _renewed(self, crops: Clip) -> Clip:

@@ -25,8 +25,7 @@ def test_faint_lines_are_found_at_least_as_well_as_by_the_control(tmp_path, monk
     write_source(tmp_path / "sim", SIZE, count=8, width=3)
     for k in range(8):
         write_png(tmp_path / f"real/{k}.png", draw_lines(10 + k, SIZE, **FAINT)[0])
-    # With fewer steps, some seeds' students are still unsure of the source's own lines, and adapting then erases them.
-    options = {"classes": CLASSES, "source": tmp_path / "sim", "size": SIZE, "steps": 100, "device": "cpu"}
+    options = {"classes": CLASSES, "source": tmp_path / "sim", "size": SIZE, "steps": 60, "device": "cpu"}
     adapted, control = [], []
     for seed in range(3):  # the control varies by more than 20 points
         adapted.append(iou(cf.adapt(tmp_path / "real", out=tmp_path / f"out{seed}", seed=seed, **options).model))
@@ -34,3 +33,4 @@ def test_faint_lines_are_found_at_least_as_well_as_by_the_control(tmp_path, monk
         control.append(iou(cf.load_model(tmp_path / f"control{seed}")))
     print("IoU:", adapted, control)
     assert np.mean(adapted) >= max(0.6, np.mean(control))
+    assert min(adapted) >= 0.6

@@ -12,7 +12,7 @@ from crossfade.data.transforms.geometric import GeometricConfig
 from crossfade.data.transforms.target_style import recolored
 from crossfade.data.transforms.zoomed_crop import zoomed_crops
 from crossfade.errors import UserError
-from crossfade.methods import build_method, mean_teacher
+from crossfade.methods import build_method
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.base import FrameOutput
 from crossfade.models.weight_files import module_hash
@@ -41,7 +41,7 @@ def learned(method, monkeypatch, stored, sureness, step=5):
     """The classes in the target's crop, if the average has that probability for class 1, and the rest for 0."""
     logits = torch.tensor([1 - sureness, sureness, 1e-9, 1e-9]).log().view(1, 4, 1, 1)
     monkeypatch.setattr(method.average.frame, "forward", lambda _: FrameOutput(logits, {}, logits))
-    monkeypatch.setattr(mean_teacher, "supervised_terms", lambda _, batch, *a, **k: (None, {"ids": batch.labels_now}))
+    monkeypatch.setattr(method, "_terms", lambda name, output, labels, weights: {"ids": labels})
     return method.step(step, 10, clip(2), clip(stored)).terms["ids"][1].unique().tolist()
 
 
@@ -93,6 +93,26 @@ def test_the_last_steps_fit_the_head_to_whole_frames_behind_the_averaged_encoder
     sum(terms.values()).backward()
     assert weights.grad is None
     assert method.step(7, 10, clip(), clip(IGNORE)).terms.keys() == {"crops", "crops_aux", "crops_dice"}
+
+
+def dice_of(monkeypatch, margins, columns):
+    """The Dice term for a line in some columns, if class 1 leads class 0 by a margin in each pair of columns."""
+    method, frames = built(geometric={"flip": 0.0, "scale": [1.0, 1.0]}), clip()
+    frames.labels[..., columns] = 1
+    logits = torch.tensor([0.0, 0.0, -99.0, -99.0]).view(1, 4, 1, 1).repeat(1, 1, 16, 16)
+    logits[:, 1] = torch.tensor([margins.get(k, -1.0) for k in range(16)])
+    monkeypatch.setattr(method.network.frame, "forward", lambda _: FrameOutput(logits, {}, logits))
+    return method.step(0, 10, frames, None).terms["crops_dice"].item()
+
+
+def test_the_dice_term_prefers_no_side_of_a_cell(monkeypatch):
+    left, right = (dice_of(monkeypatch, {5: 1.0}, [column]) for column in (10, 11))
+    assert left == pytest.approx(right)
+
+
+def test_the_dice_term_tells_a_faint_line_that_is_found_from_one_that_is_lost(monkeypatch):
+    found, lost = (dice_of(monkeypatch, dict.fromkeys([4, 5], margin), [8, 9, 10, 11]) for margin in (0.5, -0.5))
+    assert lost - found > 0.25
 
 
 def test_whole_frames_are_refused_before_any_step_if_there_are_none():
