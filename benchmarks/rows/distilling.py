@@ -63,6 +63,12 @@ class Variant:
 
 SOFT = {"teacher": {"offline": None}, "classes": 1.0}
 NO_SOURCE = {"method": {"source_weight": 0.0}}
+PLAIN = {"shapes": 0.0, "start_share": 0.0}
+COLORS = {
+    "brightness": 0.4, "contrast": 0.4, "saturation": 0.5, "hue": 0.2, "gamma": 0.3, "grayscale": 0.1, "blur": 0.2,
+    "noise": 0.02,
+}  # fmt: skip
+VARIED = {"method": PLAIN | {"geometric": {"scale": [0.5, 2.0]}, "photometric": COLORS}}
 VARIANTS = {
     "distilled4": Variant(steps=4, frames=4),
     "distilled16": Variant(steps=16, frames=16),
@@ -70,14 +76,17 @@ VARIANTS = {
     "distilled_few": Variant(frames=1 / 4),
     "distilled_small": Variant(sides=3 / 4),
     "distilled_pasted": Variant(pasted=True),
-    "distilled_temporal": Variant(recipe={"method": {"weight": 0.1}}),
+    "distilled_temporal": Variant(recipe={"method": {"weight": 0.1, "shapes": 0.0}}),
     "distilled_no_source": Variant(recipe=NO_SOURCE),
     "distilled_large": Variant(sides=3 / 2, recipe=NO_SOURCE),
     # The large model reads every crop of these two, so they are short.
-    "distilled_soft": Variant(steps=1 / 12, recipe={"method": {"distillation": SOFT}}),
-    "distilled_affinities": Variant(steps=1 / 12, recipe={"method": {"distillation": SOFT | {"pair": 1.0}}}),
+    "distilled_soft": Variant(steps=1 / 12, recipe={"method": PLAIN | {"distillation": SOFT}}),
+    "distilled_affinities": Variant(steps=1 / 12, recipe={"method": PLAIN | {"distillation": SOFT | {"pair": 1.0}}}),
     "distilled_lite0": Variant(network={"encoder": "tf_efficientnet_lite0"}),
     "distilled_v3": Variant(network={"encoder": "mobilenetv3_small_100"}),
+    "distilled_plain": Variant(recipe={"method": PLAIN}),
+    "distilled_varied": Variant(recipe=VARIED),
+    "distilled_varied_pasted": Variant(pasted=True, recipe=VARIED),
 }
 """Each is a row of the benchmark."""
 

@@ -28,6 +28,7 @@ from crossfade.config.presets import KEY, beyond, merged, preset, read_presets, 
 from crossfade.config.schema import Continued
 from crossfade.config.students import DISTILLED, FROZEN, MEMORY_RECIPE, SMALL_NETWORK, STUDENTS
 from crossfade.data.dataset import fitted_size, rows_to_store, shrinking_note
+from crossfade.data.rest import rest_class
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.given_labels import paths_of
@@ -71,6 +72,7 @@ def applying_presets(given: Given) -> list[str]:
     frame = None if model is None or is_default_model(model) else model.network.frame
     is_street = start.is_street
     has_labels = given.mixes_towns or bool(paths_of(given.source)) or given.labels is not None
+    has_background = rest_class(start.space.classes) is not None
     applies = {
         "any_classes": not given.mixes_towns and not is_street,
         "street_with_names": not given.mixes_towns and is_street,
@@ -83,6 +85,7 @@ def applying_presets(given: Given) -> list[str]:
         "transformer": frame is not None and any(isinstance(layer, nn.LayerNorm) for layer in frame.modules()),
         "other_library": isinstance(frame, OwnModel),
         "distilled_source": given.distill and bool(paths_of(given.source)),
+        "distilled_objects": given.distill and not paths_of(given.source) and has_background,
         "distilled_street": given.distill and all(street_classes(start.space)),
         "gpu": given.budget == "gpu",
     }

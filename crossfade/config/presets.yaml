@@ -223,6 +223,8 @@ adapt:
     training: {steps: 800}
   distilled_source:    # the user's source shows more scenes than a little footage does; it doubles the time of a step
     distilled: {method: {source_weight: 0.5}}
+  distilled_objects:   # there is no source, so a few scenes are all that the small network would know as background
+    distilled: {method: {shapes: 0.6, start_share: 0.25}}
   distilled_street:    # the small network starts from street-lite0, so it is only fine-tuned
     distilled:
       method: {batch_norm: {statistics: source, student: fixed}}

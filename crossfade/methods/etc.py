@@ -19,8 +19,11 @@ from pydantic import Field, NonNegativeFloat, PositiveInt, model_validator
 from torch import Tensor, nn
 
 from crossfade.data.clip import Clip, ClipNeeds
+from crossfade.data.rest import rest_class
 from crossfade.data.transforms.geometric import GeometricConfig, geometric
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric
+from crossfade.data.transforms.shapes import with_shapes
+from crossfade.errors import UserError
 from crossfade.losses.distillation import (
     class_distillation,
     pair_distillation,
@@ -132,6 +135,9 @@ class ETCConfig(MethodConfig):
         photometric: Color augmentation of either domain, the same for all frames of a clip.
         source_weight: Weight of the loss on the source's labels. With 0 and `clips: target`, no source is read.
         dice_weight: Weight of the Dice loss beside each cross-entropy.
+        shapes: The probability that random shapes are painted over the class `background` of a crop of the target. It
+            needs an `offline` teacher, and single frames.
+        start_share: The weight of the encoder's initial weights in its final ones (WiSE-FT, Wortsman et al., 2022).
     """
 
     name: Literal["etc"] = "etc"
@@ -147,6 +153,8 @@ class ETCConfig(MethodConfig):
     photometric: PhotometricConfig = PhotometricConfig()
     source_weight: NonNegativeFloat = Field(default=1.0, repr=False)
     dice_weight: NonNegativeFloat = Field(default=0.0, repr=False)
+    shapes: float = Field(default=0.0, ge=0.0, le=1.0, repr=False)
+    start_share: float = Field(default=0.0, ge=0.0, lt=1.0, repr=False)
 
     @model_validator(mode="after")
     def _check_supervision(self) -> Self:
@@ -186,6 +194,13 @@ class ETC(Method):
             self.memory = ConvLSTM().requires_grad_(False)
         self.steps = distillation.frames if distillation.on else 1
         self._check_features(network)
+        self._start = [each.detach().clone() for each in self._encoder] if config.start_share else None
+        self._background = rest_class(class_names)
+        if config.shapes and (self._background is None or network.past or not self._learns_single_frames):
+            raise UserError(
+                "shapes needs a class `background`, an `offline` teacher, the weight 0 and a network that reads single "
+                "frames: set shapes to 0"
+            )
 
     def set_teacher(self, network: VideoNetwork) -> None:
         """Use a frozen copy of a separate network as the distillation teacher."""
@@ -228,6 +243,8 @@ class ETC(Method):
             if p.clips != "target":
                 terms |= self._temporal_terms("source", source, shown, output)
         if target is not None and p.clips != "source":
+            if p.shapes and self._background is not None:
+                target = with_shapes(target, self._background, p.shapes)
             target = geometric(target, p.geometric)
             shown, known = photometric(target, p.photometric), None
             if p.offline is not None:
@@ -244,7 +261,10 @@ class ETC(Method):
             update_ema(self.teacher, self.network, self.config.distillation.decay, buffers=True)
 
     def finish(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Give the network its final BatchNorm statistics."""
+        """Give the network its final encoder and BatchNorm statistics."""
+        if self._start is not None:
+            for weights, start in zip(self._encoder, self._start, strict=True):
+                weights.detach().lerp_(start, self.config.start_share)
         self.statistics.finish(self.network, target, source)
 
     def state_dict(self) -> dict[str, Any]:
@@ -261,6 +281,10 @@ class ETC(Method):
         d = self.config.distillation
         if d.pair + d.own + d.sequence > 0:
             check_features(network, "distillation")
+
+    @property
+    def _encoder(self) -> list[nn.Parameter]:
+        return self.network.frame.parameter_groups()["encoder"]
 
     @property
     def _learns_single_frames(self) -> bool:

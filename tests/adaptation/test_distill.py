@@ -101,7 +101,7 @@ def test_the_small_model_learns_from_the_source_and_a_labeled_frame_too(monkeypa
     monkeypatch.setattr(train, "train", lambda *arguments: trained.append(arguments[2:]) or fit(*arguments))
     adapt("photos", "--source", "sim", "--labels", "labels", "--steps", "2", "--distill", *student)
     method, domains = trained[-1]
-    assert (method.config.name, method.source_needs.labels) == ("etc", True)
+    assert (method.config.name, method.source_needs.labels, method.config.shapes) == ("etc", True, 0)
     assert len(labeled_frames(domains.source.target)) == 1 < len(labeled_frames(domains.source.source))
     assert weights(SMALL) != weights("mine/.work/small")
 

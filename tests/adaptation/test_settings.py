@@ -53,6 +53,14 @@ def test_a_gpu_distills_as_long_as_the_footage_warrants(frames, on_gpu):
     assert found == [1200, on_gpu]
 
 
+@pytest.mark.parametrize(("other", "is_varied"), [("background", True), ("no fish", True), ("reef", False)])
+def test_without_a_source_a_distilled_model_gets_other_backgrounds(other, is_varied):
+    method = settings(
+        classes=[other, "fish"], distill=True, opened=[SimpleNamespace(count=9, rate=1.0)]
+    ).distilled.method
+    assert (method.shapes > 0, method.start_share > 0) == (is_varied, is_varied)
+
+
 def test_hours_bring_a_frozen_head_more_frames_but_not_more_passes_over_its_patches():
     hour, four = (settings(classes=["reef", "fish"], budget="gpu", minutes=minutes) for minutes in (60, 240))
     assert hour.steps == four.steps < 10_000

@@ -157,6 +157,38 @@ def test_the_masks_of_an_offline_teacher_are_learned_without_a_source(weight, of
         step(method)
 
 
+def distilling(temporal="none", classes=(*CLASSES[:-1], "background"), **options):
+    options = {"clips": "target", "source_weight": 0.0, "weight": 0.0, "distillation": OFFLINE} | options
+    return build_method("etc", toy_video(temporal), classes, **options)
+
+
+@pytest.mark.parametrize(("label", "changes"), [(0, False), (4, True)])
+def test_shapes_are_painted_over_the_class_that_is_named_background(label, changes):
+    method, shown = distilling(shapes=1.0, geometric=NO_GEOMETRIC, photometric=NO_PHOTOMETRIC), []
+    method.network.frame.register_forward_pre_hook(lambda _, inputs: shown.append(inputs[0]))
+    clip = toy_clip(replace(method.target_needs, labels=True))
+    method.step(0, 1, None, replace(clip, labels=torch.full_like(clip.labels, label)))
+    assert shown[0].allclose(clip.now, atol=1e-5) != changes
+
+
+@pytest.mark.parametrize("options", [{"classes": CLASSES}, {"weight": 0.1}, {"temporal": "fusion"}])
+def test_shapes_are_refused_without_a_background_and_on_clips(options):
+    with pytest.raises(UserError, match="set shapes to 0"):
+        distilling(shapes=0.5, **options)
+
+
+def test_in_the_end_only_the_encoder_goes_part_of_the_way_back():
+    method = distilling(start_share=0.25, batch_norm={"statistics": "moving"})
+    start = {weights: weights.detach().clone() for weights in method.network.parameters()}
+    for weights in start:
+        weights.detach().add_(1)
+    method.finish(None, None)
+    encoder = {*method.network.frame.parameter_groups()["encoder"]}
+    assert 0 < len(encoder) < len(start)
+    for weights, before in start.items():
+        assert weights.allclose(before + (0.75 if weights in encoder else 1), atol=1e-6)
+
+
 @pytest.mark.parametrize(
     ("options", "message"),
     [
