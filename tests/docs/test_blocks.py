@@ -84,6 +84,7 @@ def project(tmp_path_factory) -> Path:
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder)
         assert main(["predict", "photos", "--model", "tiny-random", "--out", "photos.mp4", "--labels", "labels"]) == 0
+        assert main(["predict", "drive.mp4", "--model", "tiny-random", "--labels", "large"]) == 0
         assert main(["train", "--pair", "street", "--recipe", "stcl", "--device", "cpu", "--workers", "1"]) == 0
     return folder
 
