@@ -11,6 +11,9 @@ from helpers.quick_adaptation import pan, write_video
 
 from crossfade.cli.main import main
 from crossfade.config.schema import read_params
+from crossfade.datasets.footage.config import FootageLabels
+from crossfade.datasets.footage.files import open_videos
+from crossfade.datasets.footage.labels import match_footage
 from crossfade.io.files import write_png, write_zip
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
@@ -52,3 +55,16 @@ def test_later_rounds_of_any_form_are_read_and_the_unused_are_named(target, tmp_
     said = capsys.readouterr().out
     assert "again.zip is not read" in said
     assert "warning: dinov2 learns from 1 of 3 labeled frames" in said
+
+
+def test_archives_in_folders_of_their_own_are_read_and_one_of_label_images_is_named(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_video("real", pan(1, 6))
+    for week in (1, 2):
+        export(f"few/week{week}/export.zip", week)
+    write_png(Path("003.png"), CRATE)
+    write_zip(Path("few/masks.zip"), [("003.png", Path("003.png").read_bytes())])
+    videos, _ = open_videos(["real"])
+    found = match_footage(FootageLabels(folder="few", table="own"), [*videos], [*videos.values()])
+    assert [*found.labels] == [(0, 1), (0, 2)]
+    assert "masks.zip is not read" in str(found.notes)

@@ -87,6 +87,20 @@ def test_a_picture_without_painted_background_follows_most_of_the_export():
     assert np.array_equal(read(in_cvat(STROKES, OBJECTS, OBJECTS)), [STROKES, CLASSES, CLASSES])
 
 
+@pytest.mark.parametrize("tool", [in_cvat, in_label_studio])
+def test_another_round_changes_nothing_in_an_export(tool):
+    (name, text), (_, later) = *tool(OBJECTS).items(), *tool(STROKES, OBJECTS).items()
+    rounds = {f"first_{name}": text, f"second_{name}": later.replace("1.jpg", "2.jpg").replace("0.jpg", "1.jpg")}
+    assert np.array_equal(read(rounds), [CLASSES, STROKES, OBJECTS])
+    assert f"are ignored in all images of second_{name}," in said()
+
+
+def test_a_task_with_a_mere_choice_is_no_background():
+    (drawn,) = json.loads(in_label_studio(OBJECTS)["export.json"])
+    blurry = task({"result": [{"type": "choices", "value": {"choices": ["too blurry"]}}]}, image="1.jpg")
+    assert np.array_equal(read({"export.json": json.dumps([drawn, blurry])}), [CLASSES])
+
+
 def test_a_hole_in_an_object_leaves_the_background():
     label = OBJECTS.copy()
     label[44:50, 20:30] = 0
@@ -133,6 +147,8 @@ def test_a_box_hides_a_larger_region_of_another_class_only():
         (in_labelme(("sky", "polygon", SKY)) | in_labelme(number=1), True),
         (in_yolo() | {"labels/1.txt": ""}, True),
         (in_yolo() | {"labels/1.txt": "", "train.txt": ""}, False),
+        (in_yolo() | {"labels/1.txt": "", "Validation.txt": "data/images/0.jpg\r\ndata/images/1.jpg"}, False),
+        (in_yolo() | {"labels/1.txt": "", "README.txt": "The pictures are .jpg files."}, True),
     ],
 )
 def test_empty_pictures_are_background_if_they_are_finished(files, is_finished):

@@ -17,9 +17,11 @@ def with_other_exports(place: Path, found: Matches[Key], match: Callable[[Path],
     """Add to the labels that were `found` in a folder those of its other exports, or say why one is not read."""
     labels, notes = dict(found.labels), [*found.notes]
     read = "".join(f"{each.annotation[1].where if each.annotation else each.path}/\n" for each in labels.values())
-    for entry in _unread(place, read) if labels and place.is_dir() else ():
+    for entry in _unread(place, read) if place.is_dir() else ():
         try:
             more = match(entry)
+            if not more.labels and entry.suffix.lower() == ".zip":
+                raise UserError("it is no export of a labeling tool: if it holds further label images, unpack it")
             if more.labels.keys() & labels.keys():  # it may be an outdated original as well as a correction
                 raise UserError("its frames have other labels there, or some do: keep only the right ones")
         except UserError as error:

@@ -1,7 +1,7 @@
 """A tool-independent form of exported annotations: classes, images with regions, and their label images."""
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -58,6 +58,7 @@ class AnnotatedImage:
         from_roboflow: whether the picture went through Roboflow, which resizes pictures by default.
         picture_file: the picture that was annotated, if the export includes it.
         rough: the boxes, lines and the like, which are not among `regions`.
+        export: tells the exports in one folder apart, such as the rounds of labeling.
     """
 
     name: str
@@ -70,6 +71,7 @@ class AnnotatedImage:
     from_roboflow: bool = False
     picture_file: PictureFile | None = field(default=None, compare=False, repr=False)
     rough: tuple[Region, ...] = field(default=(), repr=False)
+    export: str = field(default="", compare=False, repr=False)
 
     @property
     def stem(self) -> str:
@@ -119,10 +121,17 @@ class Annotations:
         return rest_name(self.used)
 
     @cached_property
-    def _is_mostly_painted(self) -> bool:
-        """Whether at least half of the images paint the background, so that the others are taken for partial, too."""
-        sample = spread_evenly([image for image in self.images if image.size and image.regions], SAMPLED_IMAGES)
-        return 2 * sum(self._paints_background(image, None) for image in sample) >= len(sample) > 0
+    def _mostly_painted(self) -> dict[str, bool]:
+        """Whether at least half of each export's images paint the background, so that its others are partial, too."""
+        exports = defaultdict(list)
+        for image in self.images:
+            if image.size and image.regions:
+                exports[image.export].append(image)
+        samples = {export: spread_evenly(images, SAMPLED_IMAGES) for export, images in exports.items()}
+        return {
+            export: 2 * sum(self._paints_background(image, None) for image in sample) >= len(sample)
+            for export, sample in samples.items()
+        }
 
     def _paints_background(self, image: AnnotatedImage, size: Size | None) -> bool:
         with understanding(f"the annotation of {image.name} in {image.where}", self.format):
@@ -161,7 +170,7 @@ class Annotations:
         def id_of(name: str) -> int:
             return ids.get(plain(name), IGNORE)
 
-        if unpainted is None or not (self._is_mostly_painted or self._paints_background(image, size)):
+        if unpainted is None or not (self._mostly_painted.get(image.export) or self._paints_background(image, size)):
             unpainted = id_of(BACKGROUND)
         with understanding(f"the annotation of {image.name} in {image.where}", self.format):
             regions = list(image.regions)
@@ -200,7 +209,10 @@ class Annotations:
         count = f"{len(self.images)} annotated image{'s' * (len(self.images) != 1)}"
         rest = "are background" if background else "are ignored"
         if background and (painted := self.painted_rest):
-            where = "in all images, since" if self._is_mostly_painted else "only in images in which"
+            where = "only in images in which"
+            if partial := [export for export, is_painted in self._mostly_painted.items() if is_painted]:
+                some = f" of {', '.join(partial)}" if len(partial) < len(self._mostly_painted) else ""
+                where = f"in all images{some}, since"
             rest = f"are ignored {where} '{painted}' is painted outside of objects"
             rest += "" if is_background(painted) else ", unless another class is the background"
         lines = [f"{self.path} is in the format {self.format}, and has {count} with these classes: {names}."]
@@ -248,11 +260,15 @@ class Collector:
     It also validates them in the ways that do not depend on the file format.
     """
 
-    def __init__(self, tree: Tree, format_: str, overlaps: str | None, search: bool = True) -> None:
+    def __init__(
+        self, tree: Tree, format_: str, overlaps: str | None, search: bool = True, file_each: bool = False
+    ) -> None:
         """Start collecting the annotations of the files in `tree`.
 
-        Without `search`, an image file is looked up only at the path that the format prescribes.
+        Without `search`, an image file is looked up only at the path that the format prescribes. With `file_each`,
+        every image has a file of its own, so an export is a folder and not a file.
         """
+        self._file_each = file_each
         self.tree, self.format, self.overlaps, self.search = tree, format_, overlaps, search
         self.left_out: Counter[str] = Counter()
         self.videos: dict[str, StatedVideo] = {}
@@ -305,8 +321,9 @@ class Collector:
             )
         source = embedded if picture is None else self.tree.picture_file(picture)
         where, from_roboflow = self.tree.where(file), bool(ROBOFLOW_ENDING.search(known))
+        export = (file.rpartition("/")[0] or ".") if self._file_each else file
         self._images[key] = AnnotatedImage(
-            known, size, (*regions,), where, picture, (*predictions,), frame, from_roboflow, source, rough
+            known, size, (*regions,), where, picture, (*predictions,), frame, from_roboflow, source, rough, export
         )
 
     def result(self) -> Annotations:

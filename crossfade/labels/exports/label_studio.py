@@ -119,7 +119,8 @@ def _read_task(task: dict[str, Any], file: str, found: Collector) -> None:
             exact = tuple(mask for mask in masks if not mask.is_rough)
             predictions.append(Prediction(stated, exact, found.tree.where(file)))
     name, original = _image_names(task)
-    found.add_image(name, size, regions, file, original, predictions, is_finished=True)
+    # A mere choice for the whole image may say "too blurry" as well as "no defect".
+    found.add_image(name, size, regions, file, original, predictions, is_finished=not chosen["result"])
 
 
 def _regions(results: Sequence[dict[str, Any]], left_out: Counter[str]) -> tuple[list[Region], Size | None]:

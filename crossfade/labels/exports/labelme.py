@@ -17,7 +17,7 @@ from crossfade.labels.exports.tree import PictureFile, Tree, understanding
 def read(tree: Tree) -> Annotations | None:
     """Read all LabelMe files of an export; None if there is none."""
     likely = tree.matching(".json", rb'"(shapes|shape_type|imagePath|imageData|imageHeight)"\s*:')
-    found, any_file = Collector(tree, "LabelMe", "the later one wins"), False
+    found, any_file = Collector(tree, "LabelMe", "the later one wins", file_each=True), False
     for file in likely:
         content, regions = tree.json(file), []
         if not (isinstance(content, dict) and "shapes" in content and content.keys() & {"imagePath", "imageHeight"}):

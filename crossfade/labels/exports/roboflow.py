@@ -22,7 +22,7 @@ _ENDING, _CLASSES = "_mask.png", "_classes.csv"
 def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | None:
     """Read the masks of all splits; None if there are none. `names`, {id: name}, stands in for a missing class list."""
     files = [name for name in tree.names if name.endswith(_ENDING) and ROBOFLOW_ENDING.search(name[: -len(_ENDING)])]
-    found, ids_of = Collector(tree, FORMAT, None), lru_cache(maxsize=1)(partial(_read_ids, tree))
+    found, ids_of = Collector(tree, FORMAT, None, file_each=True), lru_cache(1)(partial(_read_ids, tree))
     classes = {folder: _read_classes(tree, folder) or names for folder in {_folder(file) for file in files}}
     for file in files:
         if not (known := classes[_folder(file)]):

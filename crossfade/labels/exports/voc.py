@@ -24,7 +24,7 @@ FORMAT = "CVAT segmentation masks"
 
 def read_masks(tree: Tree) -> Annotations | None:
     """Read the masks of an export, or of several exports in one folder; None if there are none."""
-    found, any_mask = Collector(tree, FORMAT, None), False
+    found, any_mask = Collector(tree, FORMAT, None, file_each=True), False
     for labelmap in (name for name in tree.names if name.rpartition("/")[2] == "labelmap.txt"):
         folder = labelmap.removesuffix("labelmap.txt") + "SegmentationClass/"
         files = [name for name in tree.names if name.startswith(folder) and name.lower().endswith(".png")]

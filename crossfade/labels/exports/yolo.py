@@ -4,6 +4,7 @@ A line is `class x1 y1 x2 y2 ...`, with coordinates as fractions of the image's 
 (https://docs.ultralytics.com/datasets/segment/).
 """
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 
 import yaml
@@ -14,9 +15,10 @@ from crossfade.labels.classes.formats.text import from_text
 from crossfade.labels.exports.annotations import SMALLER_ON_TOP, Annotations, Collector
 from crossfade.labels.exports.label_studio import original_names
 from crossfade.labels.exports.shapes import Region, box, polygon
-from crossfade.labels.exports.tree import Tree, understanding
+from crossfade.labels.exports.tree import PICTURES, Tree, understanding
 
 _FIRST_LINE = rb"\A\s*\d+(?:\.0*)?(?:[ \t]+-?[01](?:\.\d*)?(?:[eE]-?\d+)?(?=\s|\Z)){4}"
+_LISTED_PICTURE = rb"(?i)\A[^\r\n]+(?:%b)\s*(?:\n|\Z)" % "|".join(map(re.escape, PICTURES)).encode()
 _CLASS_FILES = ("classes.txt", "obj.names")
 
 
@@ -45,14 +47,14 @@ def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | No
             f"{tree.path} has YOLO labels, but no names for their class numbers: put the data set's data.yaml or "
             "classes.txt there"
         )
-    found = Collector(tree, "YOLO", SMALLER_ON_TOP, search=False)
+    found = Collector(tree, "YOLO", SMALLER_ON_TOP, search=False, file_each=True)
     for _, name in sorted(names.items()):
         if name is not None:
             found.add_class(name)
     stated = [_image_path(file) for file in files]
     from_label_studio = any(name == "notes.json" and "Label Studio" in text for name, _, text in beside)
-    # CVAT, whose exports have this list, also writes a file for each untouched picture.
-    is_finished = not any(file.rpartition("/")[2].lower() == "train.txt" for file in tree.names)
+    # CVAT, whose exports list the pictures of each subset, also writes a file for each untouched one.
+    is_finished = not ("train.txt" in tree.names or tree.matching(".txt", _LISTED_PICTURE))
     for file, name, original in zip(
         files, stated, original_names(stated) if from_label_studio else stated, strict=True
     ):
