@@ -222,7 +222,7 @@ class Run:
     @property
     def checkpoints(self) -> Path:
         """Return the folder of the run's checkpoints."""
-        return self.pair.workspace.checkpoints(self.stage, self.pair.name, self.name, f"seed-{self.seed}")
+        return self.pair.workspace.checkpoints(self.step, self.pair.name, self.name, f"seed-{self.seed}")
 
     @property
     def offline_labels(self) -> Path:

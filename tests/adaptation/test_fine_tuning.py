@@ -22,7 +22,7 @@ from crossfade.cli.main import main
 from crossfade.config.schema import read_params
 from crossfade.io.files import write_png
 from crossfade.models.weight_files import module_hash
-from crossfade.pipeline import label
+from crossfade.pipeline import label, train
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
@@ -177,6 +177,27 @@ def test_dvc_keeps_all_before_the_fine_tuning(monkeypatch):
             assert reproduce() == before
             assert read_run(place.without_labels(*names)) == first
             assert cf.load_model(model).description["trained_on"]["target"].endswith(f"labels of {count} frames")
+
+
+def test_an_interrupted_fine_tuning_resumes_in_a_stage_that_keeps_no_model(monkeypatch):
+    paint("few", 3)
+    init(monkeypatch, "--labels", "few")
+    train_in_project(monkeypatch, "detail_stcl")
+    monkeypatch.chdir("mine")
+    monkeypatch.setenv("DVC_STAGE", "adapt@own-detail_stcl-0")
+    resumed, fit = [], Trainer.fit
+
+    def interrupted(trainer, *given):
+        resumed.append(fit(trainer, *given))
+        if len(resumed) == 2:
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr(Trainer, "fit", interrupted)
+    given = Workspace(), read_params(), "own", "detail_stcl", 0, Runtime(device="cpu", track=False)
+    with pytest.raises(KeyboardInterrupt):
+        train.adapt(*given)
+    train.adapt(*given)
+    assert resumed == [0, 0, 4, 2]
 
 
 def test_a_count_of_labels_limits_the_fine_tuning_and_repeats_nothing_else(monkeypatch, trained):
