@@ -148,7 +148,7 @@ class FrozenInInt8(TorchFunctionMode):
     def __init__(self, network: nn.Module) -> None:
         super().__init__()
         precision = Precision.fastest(torch.device("cpu"))
-        frozen = [each for each in _later_layers(network) if not each.weight.requires_grad]
+        frozen = frozen_layers(network)
         self._layers = {id(each.weight): Int8Linear(each, precision.weight_bits) for each in frozen if precision.int8}
 
     def __torch_function__(self, func: Callable[..., Any], types: Any, args: Any = (), kwargs: Any = None) -> Any:
@@ -156,6 +156,11 @@ class FrozenInInt8(TorchFunctionMode):
         if func is F.linear and not args[0].requires_grad and id(args[1]) in self._layers:
             return self._layers[id(args[1])](args[0])
         return func(*args, **kwargs or {})
+
+
+def frozen_layers(network: nn.Module) -> list[nn.Linear]:
+    """List the layers that `FrozenInInt8` converts."""
+    return [each for each in _later_layers(network) if not each.weight.requires_grad]
 
 
 def in_int8(network: VideoNetwork) -> VideoNetwork:

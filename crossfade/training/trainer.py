@@ -21,7 +21,7 @@ from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import Windows
 from crossfade.device import deterministic_algorithms, warn_of_emulated_bf16
 from crossfade.errors import UserError, error_context
-from crossfade.frozen.precision import FrozenInInt8, Precision
+from crossfade.frozen.precision import FrozenInInt8, Precision, frozen_layers
 from crossfade.io.environment import only_float32
 from crossfade.methods.base import Method, Schedule, StepOutput
 from crossfade.progress import StepProgress
@@ -79,7 +79,7 @@ class Trainer:
         device = self.accelerator.device
         steps, fastest = _formats(config, method, device), Precision.fastest(device)
         if config.precision == "fastest" and device.type == "cpu":  # see `FrozenInInt8`
-            steps = replace(fastest, bf16=False)
+            steps = replace(fastest, bf16=False) if frozen_layers(method.network) else Precision()
         return {"steps": str(steps), "features": str(fastest)}
 
     def fit(

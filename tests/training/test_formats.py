@@ -18,7 +18,10 @@ def test_the_switch_overrides_every_precision(precision, steps, monkeypatch):
     monkeypatch.setattr(torch.backends.mkldnn, "is_available", lambda: True)
     monkeypatch.setattr("crossfade.frozen.precision._multiplies_exactly", lambda bits: bits == 7)
     trainer = Trainer(TrainingConfig(precision=precision), Runtime(device="cpu"))
-    assert trainer.precision(toy_method()) == {"steps": steps, "features": f"{INT8} and bf16"}
+    method = toy_method()
+    assert trainer.precision(method)["steps"] == steps.replace(INT8, "fp32")  # nothing is frozen
+    method.network.frozen = torch.nn.Linear(4, 4).requires_grad_(False)
+    assert trainer.precision(method) == {"steps": steps, "features": f"{INT8} and bf16"}
     monkeypatch.setenv("CROSSFADE_FLOAT32", "on")
-    assert trainer.precision(toy_method()) == {"steps": "fp32", "features": "fp32"}
+    assert trainer.precision(method) == {"steps": "fp32", "features": "fp32"}
     assert Precision.fastest(torch.device("cuda")) == Precision()
