@@ -80,6 +80,10 @@ class FeatureCache:
         self._key = f"{module_hash(model.encoder)} {self.precision}".encode()
         self._lock = threading.Lock()  # so that the encoder is converted only once
 
+    def __deepcopy__(self, memo: object) -> "FeatureCache":
+        """Let the copies of a method share the cache, whose lock cannot be copied."""
+        return self
+
     @cached_property
     def _encoder(self) -> ReducedEncoder:
         return ReducedEncoder(self.model, self.precision)

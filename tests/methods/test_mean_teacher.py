@@ -17,6 +17,7 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.base import FrameOutput
 from crossfade.models.weight_files import module_hash
 from crossfade.training.config import Runtime, TrainingConfig
+from crossfade.training.diagnosis import DeployedModelProbe
 from crossfade.training.domains import Domains, dataset_for
 from crossfade.training.optim import build_optimizer
 from crossfade.training.trainer import Trainer
@@ -93,6 +94,19 @@ def test_the_last_steps_fit_the_head_to_whole_frames_behind_the_averaged_encoder
     sum(terms.values()).backward()
     assert weights.grad is None
     assert method.step(7, 10, clip(), clip(IGNORE)).terms.keys() == {"crops", "crops_aux", "crops_dice"}
+
+
+def test_the_features_of_an_encoder_that_has_learned_stay_out_of_a_shared_folder(tmp_path, monkeypatch):
+    monkeypatch.setenv("CROSSFADE_FEATURES", str(tmp_path))
+    assert "patches" in built(teacher=TEACHER, whole_frames=0.4).step(6, 10, clip(), clip(1)).terms
+    assert [*tmp_path.iterdir()] == []
+
+
+def test_a_probe_can_copy_the_method_in_its_last_steps():
+    method, seen = built(teacher=TEACHER, whole_frames=0.4), []
+    method.step(6, 10, clip(), clip(1))
+    DeployedModelProbe(1, lambda done, network: seen.append(module_hash(network))).take(7, 10, method, lambda _: None)
+    assert seen == [module_hash(method.deployed())]
 
 
 def dice_of(monkeypatch, margins, columns):

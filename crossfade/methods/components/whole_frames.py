@@ -60,7 +60,10 @@ class WholeFrames:
     @cached_property
     def _cache(self) -> FeatureCache:
         coarse = self._model.coarse  # at the first step, it has its weights and its device
-        return FeatureCache(coarse, self.folder or Path(self._temporary.name), Precision.fastest(coarse.mean.device))
+        cache = FeatureCache(coarse, self.folder, Precision.fastest(coarse.mean.device))
+        if self.folder is None:  # no other run has an encoder that has learned, so a shared folder would only fill up
+            cache.folder = Path(self._temporary.name)
+        return cache
 
     def sample(self, frames: Sequence[Clip], size: tuple[int, int]) -> Sample:
         """Cut a crop of (h, w) around a random class of each labeled frame, and draw `PATCHES` of it uniformly."""
