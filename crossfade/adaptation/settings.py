@@ -103,7 +103,9 @@ def resolve(given: Given) -> AdaptConfig:
     values = merged(values, _for_shape(given.shape, values))
     values = merged(values, _for_size(given, values))
 
-    teacher = _teacher(given, FoundationOptions(**values["teacher"]))
+    teacher = _teacher(given, planned := FoundationOptions(**values["teacher"]))
+    if "vote" in planned.model_fields_set - teacher.model_fields_set:  # it suits the student, whoever the teacher is
+        teacher = updated(teacher, vote=planned.vote)
     teacher = teacher if start.model is None else updated(teacher, source_model=START)
     config = AdaptConfig(
         **(_one_training(given, values) if given.detail is None else two_trainings(given.detail)),

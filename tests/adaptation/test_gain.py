@@ -15,7 +15,7 @@ from helpers import toy_lines, weights
 import crossfade as cf
 from benchmarks.rows.retraining import train_supervised
 from crossfade.adaptation import compare, page
-from crossfade.config.presets import preset
+from crossfade.config.presets import merged, preset, read_presets
 from crossfade.data.label_space import load_label_space
 from crossfade.io.files import write_png
 from crossfade.metrics.confusion import ConfusionMatrix
@@ -142,7 +142,7 @@ def test_the_default_recipe_beats_its_control_across_a_domain_gap(tmp_path):
         for part, picture in zip(("images", "labels"), draw_belt(k, False), strict=True):
             write_png(tmp_path / f"sim/{part}/{k}.png", picture)
         write_png(tmp_path / f"real/{k}.png", draw_belt(k, True)[0])
-    teacher = FoundationOptions(encoder="dinov2-small", size=(288, 384), head={"source_steps": 60, "target_steps": 10})
+    teacher = FoundationOptions(**merged(NAMED, read_presets()["adapt"]["tuned_student"]["teacher"]))
     options = {"source": tmp_path / "sim", "size": size, "teacher": teacher, "steps": 30, "device": "cpu"}
     adapted = cf.adapt(tmp_path / "real", classes=classes, out=tmp_path / "out", **options).model
     train_supervised(tmp_path / "out", tmp_path / "control", seed=0)
@@ -156,5 +156,6 @@ def test_the_default_recipe_beats_its_control_across_a_domain_gap(tmp_path):
 
     at_home, before, after = score(control, False), score(control, True), score(adapted, True)
     assert adapted.description["trained_on"]["recipe"] == "tuned_mean_teacher"
+    assert "its name" in str(cf.load_model(tmp_path / "out/models/teacher").description["learned_from"])
     assert at_home > before + 10  # the control has learned the source, and fails because of the gap
     assert after > before + 3

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 import yaml
+from helpers import toy_lines
 
 import crossfade as cf
 from crossfade.adaptation.params import write_settings
@@ -14,6 +15,7 @@ from crossfade.config.presets import resolved_network
 from crossfade.errors import UserError
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
+from crossfade.teachers.foundation_options import FoundationOptions
 
 pytestmark = pytest.mark.slow
 
@@ -39,6 +41,18 @@ def test_the_file_names_the_presets_and_shows_defaults_too(options, presets, tmp
     shown = yaml.safe_load((tmp_path / "settings.yaml").read_text())
     assert shown["presets"] == presets
     assert shown["teacher"]["regions"] == ("sam2.1-tiny" if "any_classes" in presets else None)
+
+
+@pytest.mark.parametrize("teacher", ["dinov2-base", "street-lite0", FoundationOptions(frames=7)])
+def test_any_teacher_gets_the_vote_that_suits_the_student_unless_it_brings_one(teacher, tmp_path):
+    toy_lines.write_source(tmp_path, (48, 64), count=2)
+    start = Start.of(None, {"classes": ["reef", "fish"], "size": None}, None, None, has_source=True)
+    default, given, own = (
+        resolve(Given(["drive.mp4"], start, (480, 640), source=tmp_path, teacher=each)).teacher.vote
+        for each in (None, teacher, FoundationOptions(vote=None))
+    )
+    assert "recolored" in default.candidates
+    assert (given, own) == (default, None)
 
 
 def test_more_minutes_bring_more_steps_and_more_labeled_frames():
