@@ -60,7 +60,7 @@ def train_supervised(result: Path, out: Path, seed: int, frames: Path | None = N
         domains = Domains(domain, domain, tuple(count_classes(domain.manifest, domain.splits, space).tolist()))
         method = build_method(config, model.network.train(), space.classes)
         Trainer(training, Runtime(device="cpu", title=out.name)).fit(method, domains, 1000 + seed)
-    save_model(out, method.deployed(), model.config, space, model.size)
+    save_model(out, method.deployed(), model.config, space, model.size, steady=True)  # like the adapted model
 
 
 def train_over_time(result: Path, out: Path, seed: int, way: str) -> None:
