@@ -410,7 +410,8 @@ def _embed_frames(
 def record_changes(tracker: Tracker, changes: Changes, folder: Path) -> None:
     """Log the measures of each class, and the picture that `Changes.save` has written into a folder."""
     if (consistency := mean_consistency(changes.classes)) is not None:
-        tracker.metrics({"eval/steadiness": consistency.after})
+        names = "eval/scale_consistency", "eval/steadiness"  # the second one is released
+        tracker.metrics(dict.fromkeys(names, consistency.after))
     columns = "class", "findings", "source", "area_before", "area_after", "steadiness_before", "steadiness_after"
     rows = [
         (c.name, ", ".join(c.findings()), c.source, *c.shares, *(c.steadiness or (None, None))) for c in changes.classes
