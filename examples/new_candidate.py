@@ -1,12 +1,7 @@
 """A new candidate for the pseudo-labels in one file: the source model, averaged over three input sizes.
 
-Copy this file beside params.yaml, and write there:
-
-    extensions: [new_candidate]
-    teachers:
-      dinov2:
-        preset: dinov2_names
-        vote: {candidates: [teacher, refined_teacher, multi_scale, restyled]}
+Copy this file beside params.yaml. There, write `extensions: [new_candidate]`, and add `multi_scale` to the list
+`teachers.dinov2.vote.candidates`.
 """
 
 import torch

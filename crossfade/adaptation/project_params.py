@@ -21,7 +21,7 @@ TITLE = f"""From your labeled images to your unlabeled ones, in your own classes
 #
 # {ADAPTED} is the default recipe, as crossfade adapt plans it, and {CONTROL} its control on the source alone.
 # They and their network have trainings of their own; the sections `pretraining` and `adaptation` are for all others.
-# The control has the `steps` of that recipe plus those of its pretraining, which the recolored student repeats.
+# For a fair comparison, give the control that recipe's `steps` plus those of its pretraining.
 # Add seeds before you trust a small difference.
 # docs/params.md in crossfade's repository explains the keys and the presets, and paths.yaml says where the data are"""
 

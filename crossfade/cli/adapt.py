@@ -43,7 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         default=3.0,
         help="scales the steps; a time limit only for lite0's or your model's training; default: 3",
     )
-    parser.add_argument("--steps", type=at_least(1), help="the number of training steps, in place of --minutes")
+    parser.add_argument("--steps", type=at_least(1), help="the steps of each training, in place of --minutes")
     add_budget(parser, "that of the last adaptation in --out, or of this machine")
     parser.add_argument(
         "--teacher", help="writes the pseudo-labels: dinov2-small, dinov2-base, dinov2-large, or a model"

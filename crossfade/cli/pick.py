@@ -32,7 +32,7 @@ def main(options: argparse.Namespace) -> int:
             "`data_sets` in params.yaml has to name that folder: `train_labels: /PATH, labels_apart: true`"
         )
     print(f"""\
-To correct the teacher's masks in CVAT:
+To correct the draft masks in CVAT:
   1. Create a task from the pictures, and paste {out / CVAT / "labels.json"} into the tab "Raw" of its labels.
   2. Choose Actions > Upload annotations, the format "CVAT 1.1", and {out / CVAT / "annotations.xml"}.
      Leave "Convert masks to polygons" off.

@@ -54,7 +54,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     flows, runtimes = one_of("dis", "farneback", "none"), one_of("torch", "onnx", "openvino")
     add("--optical-flow", type=flows, metavar="FLOW", help="dis, farneback or none; default: dis if used")
     add("--runtime", type=runtimes, metavar="NAME", help="torch, onnx or openvino; default: the fastest")
-    add("--reconnect", type=float, metavar="SECONDS", help="how long to try that for a stream, or inf; default: 30")
+    add("--reconnect", type=float, metavar="SECONDS", help="how long to retry a broken stream, or inf; default: 30")
     add("--no-drop-frames", dest="drop_frames", action="store_false", default=None, help="never skip a live frame")
     add("--drop-frames", action="store_true", default=None, help="skip frames when the model falls behind")
     add("--quiet", action="store_true", help="show no progress bar")
