@@ -18,6 +18,7 @@ from crossfade.data.rest import is_background
 from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.errors import UserError, error_context
 from crossfade.labels.classes.class_list import list_in, read_classes
+from crossfade.labels.exports.annotations import Annotations
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label, counted, short
 from crossfade.labels.subset import frame_size, shown_classes
@@ -196,18 +197,28 @@ def _warn_of_unlisted(reader: LabelReader, space: LabelSpace) -> list[str]:
         with suppress(UserError):
             listed = read_classes(file)
     names = [*reader.frame_tables.names] or [entry.name for entry in (listed.classes if listed else ())]
+    lists = {place: names}
     if reader.exports:
-        place, way = reader.exports[0].path, "draw boxes around them, which are ignored"
-        names = [name for export in reader.exports for name in export.classes]
-        names += [region.name for export in reader.exports for image in export.images for region in image.rough]
-    known = {space.names.get(plain(reader.table.renamed(name) or "")) for name in names} - {None, space.background}
-    lacking = ", ".join(name for k, name in enumerate(space.classes) if k not in {*known, space.background})
-    if not (known and lacking):
-        return []
+        lists, way = dict(_lists_of_exports(reader.exports)), "draw boxes around them, which are ignored"
+    places: dict[str, list[str]] = {}
+    for place, names in lists.items():
+        known = {space.names.get(plain(reader.table.renamed(name) or "")) for name in names} - {None, space.background}
+        lacking = ", ".join(name for k, name in enumerate(space.classes) if k not in {*known, space.background})
+        if known and lacking:
+            places.setdefault(lacking, []).append(str(short(place)))
     return [
-        f"warning: the labels in {short(place)} do not list {lacking}, so such things count as background there: if "
-        f"the pictures show any, label them, or {way}"
+        f"warning: the labels in {first}{f' and {len(more)} more' if more else ''} do not list {lacking}, so such "
+        f"things count as background there: if the pictures show any, label them, or {way}"
+        for lacking, (first, *more) in places.items()
     ]
+
+
+def _lists_of_exports(exports: Sequence[Annotations]) -> Iterator[tuple[Path, list[str]]]:
+    """Yield each export with the classes that it lists or has boxes of; a later round may list more than the first."""
+    for each in exports:
+        boxed = list({region.name for image in each.images for region in image.rough})
+        lists = each.lists if len(each.lists) > 1 else {str(each.path): {*each.classes}}
+        yield from ((Path(where), [*names, *boxed]) for where, names in lists.items())
 
 
 def _lines_of_batches(reader: LabelReader, space: LabelSpace) -> Iterator[str]:

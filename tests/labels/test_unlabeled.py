@@ -170,6 +170,33 @@ def test_a_class_that_labels_do_not_list_is_warned_of(files):
     assert "warning" not in said(NAMES[:2])
 
 
+def round_in_cvat(number, names):
+    listed = "".join(f"<label><name>{name}</name></label>" for name in names)
+    sky = '<polygon label="sky" points="0,0;96,0;96,20;0,20"/>'
+    image = f'<image name="{number}.jpg" width="96" height="72">{sky}</image>'
+    return {f"round{number}.xml": cvat(f"<meta><task><labels>{listed}</labels></task></meta>{image}")}
+
+
+def round_in_coco(number, names):
+    sky = {"category_id": names.index("sky"), "segmentation": [SKY]}
+    listed = [{"id": k, "name": name} for k, name in enumerate(names)]
+    return {f"round{number}.json": coco(sky, name=f"{number}.jpg", size=CLASSES.shape, categories=listed)}
+
+
+def round_in_yolo(number, names):
+    sky = f"{names.index('sky')} 0 0 1 0 1 0.28 0 0.28"
+    return {f"round{number}/classes.txt": "\n".join(names), f"round{number}/labels/{number}.txt": sky}
+
+
+@pytest.mark.parametrize("tool", [round_in_cvat, round_in_coco, round_in_yolo])
+def test_each_round_keeps_its_own_list_of_classes(tool):
+    labels = read(tool(0, ["sky"]) | tool(1, ["car", "sky"]))
+    assert [label[5, 5] for label in labels] == [1, 1]
+    (warning,) = (line for line in said().splitlines() if "do not list" in line)
+    assert "round0" in warning
+    assert "do not list car," in warning
+
+
 @pytest.mark.parametrize("word", ["bg", "other", "no_sky"])
 def test_the_rest_goes_to_the_background_by_any_name(word):
     assert np.array_equal(read(in_cvat(ONLY_SKY), [word, "sky"]), [CLASSES == 1])

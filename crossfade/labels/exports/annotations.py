@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -97,6 +97,7 @@ class Annotations:
         left_out: {what was not read: how often it occurs}.
         videos: the videos that the `frame` of an image may name.
         warnings: what may be wrong with the annotations.
+        lists: {the location of an export: the classes that it declares}, in formats that declare them.
     """
 
     format: str
@@ -108,6 +109,7 @@ class Annotations:
     left_out: Mapping[str, int]
     videos: Mapping[str, StatedVideo] = field(default_factory=dict)
     warnings: tuple[str, ...] = ()
+    lists: Mapping[str, Set[str]] = field(default_factory=dict, compare=False, repr=False)
 
     @cached_property
     def used(self) -> list[str]:
@@ -275,10 +277,16 @@ class Collector:
         self.warnings: list[str] = []
         self._classes: dict[str, str] = {}
         self._colors: dict[str, Color] = {}
+        self._lists: dict[str, set[str]] = {}
         self._images: dict[str, AnnotatedImage] = {}
 
-    def add_class(self, name: str, color: Color | None = None) -> None:
-        """Declare a class. Names that differ only in case, spaces and punctuation are one class."""
+    def add_class(self, name: str, color: Color | None = None, listed_for: str | None = None) -> None:
+        """Declare a class. Names that differ only in case, spaces and punctuation are one class.
+
+        `listed_for` is the location of the export whose list of classes has it.
+        """
+        if listed_for is not None:
+            self._lists.setdefault(listed_for, set()).add(name)
         first = self._classes.setdefault(plain(name), name)
         if color is not None:
             self._colors.setdefault(first, color)
@@ -340,7 +348,7 @@ class Collector:
                 f"{path} has {len(self._classes)} classes: merge or remove some, so that at most 254 remain"
             )
         classes, images = tuple(self._classes.values()), _strip_roboflow_suffixes(list(self._images.values()))
-        details = dict(self.left_out), self.videos, (*self.warnings,)
+        details = dict(self.left_out), self.videos, (*self.warnings,), self._lists
         return Annotations(self.format, path, classes, self._colors, images, self.overlaps, *details)
 
 

@@ -46,7 +46,7 @@ def _read_file(content: dict[str, Any], file: str, found: Collector) -> None:
     groups = {category.get("supercategory") for category in content["categories"]}
     for name in names.values():
         if name in used or name not in groups:  # Roboflow lists the group of all categories as a category
-            found.add_class(name)
+            found.add_class(name, listed_for=found.tree.where(file))
     stated = [image["file_name"] for image in content["images"]]
     originals = original_names(stated) if "Label Studio" in str(content.get("info")) else stated
     for image, name, original in zip(content["images"], stated, originals, strict=True):

@@ -46,7 +46,7 @@ def read(tree: Tree) -> Annotations | None:
             root = ElementTree.fromstring(tree.read(file))
             for label in root.iterfind("meta//labels/label"):
                 if label.findtext("type", "any") in ("any", "polygon", "mask", "ellipse"):
-                    found.add_class(label.findtext("name", ""), parse_color(label.findtext("color")))
+                    found.add_class(label.findtext("name", ""), parse_color(label.findtext("color")), tree.where(file))
             videos = videos_of(root)
             found.videos |= {video.name: video.stated for video in videos.values()}
             _read_images(root, file, videos, found)

@@ -28,7 +28,7 @@ def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | No
         if not (known := classes[_folder(file)]):
             raise UserError(f"{tree.where(file)} is a mask from Roboflow: put the export's {_CLASSES} beside it")
         for name in filter(None, known.values()):
-            found.add_class(name)
+            found.add_class(name, listed_for=tree.where(_folder(file)))
         ids = ids_of(file)
         present = np.flatnonzero(np.bincount(ids.ravel())).tolist()
         if unknown := [k for k in present if k not in known]:

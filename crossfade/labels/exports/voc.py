@@ -32,7 +32,7 @@ def read_masks(tree: Tree) -> Annotations | None:
             continue
         any_mask, classes = True, _read_labelmap(tree, labelmap)
         for name, color in classes.items():
-            found.add_class(name, color)
+            found.add_class(name, color, tree.where(folder))
         names = dict(enumerate(classes)) | {IGNORE: "void"}
         ids_of = lru_cache(maxsize=1)(partial(_read_ids, tree, classes))  # an image's regions are drawn in a row
         for file in files:

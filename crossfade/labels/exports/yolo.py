@@ -6,6 +6,8 @@ A line is `class x1 y1 x2 y2 ...`, with coordinates as fractions of the image's 
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import takewhile
+from typing import NamedTuple
 
 import yaml
 
@@ -20,6 +22,15 @@ from crossfade.labels.exports.tree import PICTURES, Tree, understanding
 _FIRST_LINE = rb"\A\s*\d+(?:\.0*)?(?:[ \t]+-?[01](?:\.\d*)?(?:[eE]-?\d+)?(?=\s|\Z)){4}"
 _LISTED_PICTURE = rb"(?i)\A[^\r\n]+(?:%b)\s*(?:\n|\Z)" % "|".join(map(re.escape, PICTURES)).encode()
 _CLASS_FILES = ("classes.txt", "obj.names")
+
+
+class _Metadata(NamedTuple):
+    """A file beside the labels: its folder in the export, with a slash, its name, its location and its text."""
+
+    folder: str
+    name: str
+    where: str
+    text: str
 
 
 def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | None:
@@ -41,25 +52,38 @@ def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | No
         if file in labels or tree.picture_at(_image_path(file)) or _is_among_labels(file)
     ]
     beside = list(_read_metadata_files(tree))
-    names = _class_names(beside) or names
-    if not names:
-        raise UserError(
-            f"{tree.path} has YOLO labels, but no names for their class numbers: put the data set's data.yaml or "
-            "classes.txt there"
-        )
     found = Collector(tree, "YOLO", SMALLER_ON_TOP, search=False, file_each=True)
-    for _, name in sorted(names.items()):
-        if name is not None:
-            found.add_class(name)
+    names_in: dict[str, Mapping[int, str | None]] = {}
+    for export in sorted({_export_of(file) for file in files}):  # a class that is added later can shift the numbers
+        if not (own := _class_names(_nearest_first(beside, export)) or names):
+            raise UserError(
+                f"{tree.path} has YOLO labels, but no names for their class numbers: put the data set's data.yaml or "
+                "classes.txt there"
+            )
+        names_in[export] = own
+        for _, name in sorted(own.items()):
+            if name is not None:
+                found.add_class(name, listed_for=tree.where(export))
     stated = [_image_path(file) for file in files]
-    from_label_studio = any(name == "notes.json" and "Label Studio" in text for name, _, text in beside)
+    from_label_studio = any(each.name == "notes.json" and "Label Studio" in each.text for each in beside)
     # CVAT, whose exports list the pictures of each subset, also writes a file for each untouched one.
     is_finished = not ("train.txt" in tree.names or tree.matching(".txt", _LISTED_PICTURE))
     for file, name, original in zip(
         files, stated, original_names(stated) if from_label_studio else stated, strict=True
     ):
-        found.add_image(name, None, list(_regions(file, names, found)), file, original, is_finished=is_finished)
+        regions = list(_regions(file, names_in[_export_of(file)], found))
+        found.add_image(name, None, regions, file, original, is_finished=is_finished)
     return found.result()
+
+
+def _export_of(file: str) -> str:
+    """Return the folder, with its slash, that holds a label file or else the `labels` folder that it is in."""
+    return "".join(f"{part}/" for part in takewhile(lambda part: part != "labels", file.split("/")[:-1]))
+
+
+def _nearest_first(beside: Iterable[_Metadata], export: str) -> list[_Metadata]:
+    """Put the files in an export's folder first, and then those in the folders above it."""
+    return sorted(beside, key=lambda each: -len(each.folder) if export.startswith(each.folder) else 1)
 
 
 def _image_path(file: str) -> str:
@@ -95,24 +119,24 @@ def _regions(file: str, names: Mapping[int, str | None], found: Collector) -> It
                 yield Region(name, polygon(values[1:], relative=True))
 
 
-def _read_metadata_files(tree: Tree) -> Iterator[tuple[str, str, str]]:
-    """Yield (file name, location, text) of the files that may list the classes, starting with the least nested.
+def _read_metadata_files(tree: Tree) -> Iterator[_Metadata]:
+    """Yield the files that may list the classes, starting with the least nested.
 
     If the export is a data set's labels/, train/ or train/labels/, its parent folders are searched too.
     """
     for file in sorted(tree.names, key=lambda file: file.count("/")):
         if (name := file.rpartition("/")[2]) in (*_CLASS_FILES, "notes.json") or name.endswith((".yaml", ".yml")):
-            yield name, tree.where(file), tree.text(file)
+            yield _Metadata(file.removesuffix(name), name, tree.where(file), tree.text(file))
     folder = tree.root.absolute()
     while not tree.is_archive and folder.name in ("labels", "train", "val", "valid", "test"):
         folder = folder.parent
         for path in (folder / name for name in ("data.yaml", "dataset.yaml", *_CLASS_FILES, "notes.json")):
             if path.is_file():
-                yield path.name, str(path), read_text(path)
+                yield _Metadata("../", path.name, str(path), read_text(path))
 
 
-def _class_names(beside: Iterable[tuple[str, str, str]]) -> dict[int, str | None] | None:
-    for file, where, text in beside:
+def _class_names(beside: Iterable[_Metadata]) -> dict[int, str | None] | None:
+    for _, file, where, text in beside:
         if file in _CLASS_FILES:
             return {entry.get("id", k): entry["name"] or None for k, entry in enumerate(from_text(text, where))}
         with understanding(where, "YAML"):
