@@ -71,9 +71,9 @@ def _with_true_labels(teacher: LoadedTeacher, labeled: Domain, adapted: VideoNet
     """Put the true labels in place of a teacher's pseudo-labels; the adapted network supplies what they lack."""
     assert teacher.target is not None
     masks = with_completed_strokes(replace(labeled, taught=True), adapted, folder / "completed")
-    if not (classes := hardly_shown(masks, teacher.target, adapted)):
+    if not (classes := hardly_shown(masks, teacher.target)):
         return replace(teacher, target=masks, warnings=())
     names = ", ".join(labeled.label_space.classes[k] for k in classes)
     warning = f"The labeled frames hardly show {names}. That is learned from the model's own masks: label some of it."
-    own = rehearsed(teacher.target, classes, adapted, folder / "rehearsed")
+    own = rehearsed(masks, teacher.target, classes, adapted, folder / "rehearsed")
     return replace(teacher, target=masks, warnings=(warning,), rehearsed=own)

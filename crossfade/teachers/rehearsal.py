@@ -2,7 +2,8 @@
 
 The source alone does not keep them, because they look different there. So the model labels a few frames that show
 them. Only these objects and their surroundings count: the rest would repeat the mistakes that the labels correct, and
-an object without its surroundings would grow.
+an object without its surroundings would grow. A class may also be rare in the labels because the person has removed
+what the model mistook for it, so the masks are first corrected by these labels.
 """
 
 import math
@@ -15,49 +16,43 @@ import torch
 from numpy.typing import NDArray
 
 from crossfade.data.clip import IGNORE
-from crossfade.data.dataset import ClipDataset, Domain, Place, resize_labels
+from crossfade.data.dataset import ClipDataset, Domain, Place
+from crossfade.data.spacing import spread_evenly
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.label import write_labels
-from crossfade.teachers.model import probabilities
 from crossfade.teachers.overview import labeled_places
+from crossfade.teachers.residuals import Reading, Residuals, read_frame
 
 MIN_SHOWN = 0.25
 """A class is hardly shown if its area in the labeled frames is below this share of that in the pseudo-labels."""
 FRAMES = 6
-"""How many frames the model labels."""
+"""How many frames the model labels, and how many of the person's correct it."""
 MARGIN = 0.04
 """The width of an object's surroundings, as a share of the frame's mean side."""
+SHARPNESS = 3.0
+"""That of the residuals, which have to reach the same thing in other views."""
 
 
-def hardly_shown(labeled: Domain, pseudo_labeled: Domain, network: VideoNetwork) -> list[int]:
-    """List the classes of the pseudo-labels that neither the labels nor the network find on the labeled pixels.
-
-    A class that only the network finds there is a mistake, which the fine-tuning should unlearn.
-    """
-    least = MIN_SHOWN * _areas(pseudo_labeled).mean(0)
-    scarce = np.flatnonzero(_areas(labeled).mean(0) < least).tolist()
-    if not scarce:
-        return []
-
-    def count(place: Place) -> NDArray[np.int64]:
-        ids = resize_labels(_masks(network, labeled, place), labeled.size)
-        return np.bincount(ids[labeled.label_of(*place) != IGNORE], minlength=len(least))
-
-    found = np.mean([count(place) for place in labeled_places(labeled)], 0)
-    return [k for k in scarce if found[k] < least[k]]
+def hardly_shown(labeled: Domain, pseudo_labeled: Domain) -> list[int]:
+    """List the classes of the pseudo-labels of which the labeled frames have little or nothing."""
+    return np.flatnonzero(_areas(labeled).mean(0) < MIN_SHOWN * _areas(pseudo_labeled).mean(0)).tolist()
 
 
-def rehearsed(pseudo_labeled: Domain, classes: list[int], network: VideoNetwork, folder: Path) -> Domain:
+def rehearsed(
+    labeled: Domain, pseudo_labeled: Domain, classes: list[int], network: VideoNetwork, folder: Path
+) -> Domain:
     """Label the surroundings of some classes in the frames that show the most of them; `folder` gets the masks."""
     areas, places = _areas(pseudo_labeled)[:, classes], labeled_places(pseudo_labeled)
     shares = (areas / areas.sum(0)).sum(1)
     chosen = [places[k] for k in np.argsort(-shares, kind="stable")[:FRAMES] if shares[k]]
 
     def label_all(missing: Iterable[Place]) -> Iterator[NDArray[np.uint8]]:
+        examples = spread_evenly(labeled_places(labeled), FRAMES)
+        residuals = Residuals((_read(network, labeled, place) for place in examples), SHARPNESS)
         for place in missing:
-            ids = _masks(network, pseudo_labeled, place)
-            stored = pseudo_labeled.undistorted(place[0]).label_of(*place)
-            yield np.where(_widened(np.isin(ids, classes) | np.isin(stored, classes)), ids, np.uint8(IGNORE))
+            reading, stored = _read(network, pseudo_labeled, place)
+            ids = residuals.corrected(reading).to(torch.uint8).numpy()
+            yield np.where(_widened(np.isin(ids, classes) | np.isin(stored.numpy(), classes)), ids, np.uint8(IGNORE))
 
     return write_labels(label_all, pseudo_labeled, chosen, folder)
 
@@ -66,10 +61,9 @@ def _areas(domain: Domain) -> NDArray[np.int64]:
     return ClipDataset(domain, labels=True).class_counts()
 
 
-@torch.no_grad()
-def _masks(network: VideoNetwork, domain: Domain, place: Place) -> NDArray[np.uint8]:
-    found = probabilities(network.eval(), domain.undistorted(place[0]), place)
-    return found.max(0).indices.to("cpu", torch.uint8).numpy()
+def _read(network: VideoNetwork, domain: Domain, place: Place) -> tuple[Reading, torch.Tensor]:
+    domain = domain.undistorted(place[0])
+    return read_frame(network, domain, place), torch.tensor(domain.label_of(*place)).long()
 
 
 def _widened(mask: NDArray[np.bool_]) -> NDArray[np.bool_]:

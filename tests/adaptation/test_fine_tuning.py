@@ -9,7 +9,6 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-import torch
 import yaml
 from helpers.small_adaptation import TEACHER, make_small
 from helpers.toy_lines import CLASSES, draw_lines, write_pan, write_source
@@ -26,7 +25,6 @@ from crossfade.pipeline import label, train
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
-from crossfade.teachers import rehearsal
 from crossfade.teachers.overview import labeled_places
 from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
@@ -130,7 +128,6 @@ def test_strokes_are_completed_and_an_erased_part_of_a_mask_is_not(monkeypatch):
 def test_a_class_that_the_labels_lack_is_rehearsed_with_a_warning(has_wire, monkeypatch):
     write_png(Path("few/a_3.png"), draw_lines(3, SHAPE, 9)[1] * has_wire)
     monkeypatch.setattr(label, "without_islands", lambda ids, *_: draw_lines(0, ids.shape, 3)[1])  # the pseudo-labels
-    monkeypatch.setattr(rehearsal, "probabilities", lambda _, domain, place: torch.ones(1, *domain.size))
     sources, fit = [], Trainer.fit
     monkeypatch.setattr(Trainer, "fit", lambda *given: sources.append(given[2].source) or fit(*given))
     init(monkeypatch, "--labels", "few")
