@@ -353,3 +353,16 @@ def test_user_errors(tmp_path):
     assert "label the same frame" in message(footage(tmp_path, (30,)))
     gone = footage(tmp_path).model_copy(update={"labels": None})
     assert prepare(gone, tmp_path / "footage").labels == "none"
+
+
+@pytest.mark.parametrize("rate", [6, 4])
+@pytest.mark.parametrize(("numbers", "share"), [(range(20, 40), 0.0), (range(20), 0.0), (range(20, 40), 0.5)])
+def test_a_label_on_every_frame_of_a_faster_video_stores_each_frame_once_in_its_split(tmp_path, rate, numbers, share):
+    config = footage(tmp_path, numbers, rate=rate, clip_frames=4)
+    config = config.model_copy(update={"labels": config.labels.model_copy(update={"for_oracle": share})})
+    manifest, first_scored = prepare(config, tmp_path / "footage"), numbers[0] + round(share * 19)
+    for split, expected in (("train", range(numbers[0], first_scored)), ("val", range(first_scored, numbers.stop))):
+        frames = [frame for video in manifest.split(split) if "labeled" in video.name for frame in video.frames]
+        assert sorted(round(frame.time * 12) for frame in frames if frame.label) == [*expected]
+        assert len({frame.time for frame in frames}) == len({frame.image for frame in frames}) == len(frames)
+        assert all(manifest.label(frame.label).shape == SIZE for frame in frames if frame.label)

@@ -33,6 +33,7 @@ from crossfade.datasets.footage.labels import (
     check_classes,
     describe_near,
     match_footage,
+    merge_clips,
     plan_clips,
     read_clips,
     read_labels,
@@ -316,15 +317,19 @@ def _write_labeled_clips(
         scored = _plan_labeled(longer, matches[config.labels], footage, surveys, keep_all=score_all)
         share = 0.0 if score_all else config.labels.for_oracle
         for_oracle = len(scored) if share == 1 else round(share * (len(scored) - 1))
-        splits = {id(plan): "train" if k < for_oracle else "val" for k, plan in enumerate(scored)}
-        if held_out := scored[for_oracle:]:
+        held_out = merge_clips(scored[for_oracle:], length)
+        scored = merge_clips(scored[:for_oracle], length)
+        splits = {id(plan): "train" for plan in scored} | {id(plan): "val" for plan in held_out}
+        scored += held_out
+        if held_out:
             lacking = {plan.video for plan in scored} - {plan.video for plan in held_out}
             names = [path.name for v, path in enumerate(footage) if v in lacking]
             count = sum(len(plan.labels) for plan in held_out)
             print(f"{folder.name}: {describe_scored_labels(count, len(matches[config.labels].labels), names)}")
     plans = list(scored)
     if config.train_labels is not None:
-        plans += _plan_labeled(config, matches[config.train_labels], footage, surveys, scored, keep_all=True)
+        trained = _plan_labeled(config, matches[config.train_labels], footage, surveys, scored, keep_all=True)
+        plans += merge_clips(trained, config.clip_frames)
     kept = []
     for v, source in enumerate(footage.values()):
         own = [plan for plan in plans if plan.video == v]

@@ -39,6 +39,7 @@ __all__ = [
     "find_labels",
     "is_near",
     "match_footage",
+    "merge_clips",
     "plan_clips",
     "read_clips",
     "read_labels",
@@ -209,6 +210,24 @@ def plan_clips(
         if k is not None:
             run.append(k)
     return plans
+
+
+def merge_clips(plans: Iterable[LabeledClip], length: int) -> list[LabeledClip]:
+    """Join planned clips that share frames, up to `MAX_CLIP_FACTOR` times the `length` of an ordinary clip.
+
+    Where labels lie closer than a clip's frames, `plan_clips` gives each a clip, which repeats most of an earlier one.
+    """
+    merged: list[LabeledClip] = []
+    holder: dict[tuple[int, int], int] = {}
+    for plan in plans:
+        k = holder.get((plan.video, plan.indices[0]))
+        if k is not None and len(indices := {*merged[k].indices, *plan.indices}) <= MAX_CLIP_FACTOR * length:
+            merged[k] = LabeledClip(plan.video, tuple(sorted(indices)), {**merged[k].labels, **plan.labels})
+        else:
+            k = len(merged)
+            merged.append(plan)
+        holder |= {(plan.video, index): k for index in plan.indices}
+    return merged
 
 
 def read_clips(
