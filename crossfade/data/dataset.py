@@ -4,6 +4,7 @@ import copy
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from itertools import groupby
 from pathlib import Path
 from typing import Any, final
 
@@ -74,8 +75,10 @@ class Domain:
 
     @property
     def labeled_frames(self) -> list[Frame]:
-        """The frames of these videos that have a label."""
-        return [frame for video in self.videos for frame in video.frames if frame.label is not None]
+        """The frames of these videos that have a label, by time within a recording, whose clips can interleave."""
+        recordings = (clips for _, clips in groupby(self.videos, lambda video: video.recording))
+        labeled = ([frame for clip in clips for frame in clip.frames if frame.label] for clips in recordings)
+        return [frame for frames in labeled for frame in sorted(frames, key=lambda frame: frame.time)]
 
     def archive(self, video: Video) -> OpticalFlowArchive | None:
         """Open a video's optical flow archive, if there is one; UserError if it is damaged or of another video."""

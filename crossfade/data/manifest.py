@@ -56,6 +56,11 @@ class Video:
     content: str | None = field(default=None, compare=False)
     batch: int = field(default=0, repr=False)
 
+    @property
+    def recording(self) -> tuple[int, str]:
+        """What the clips around the labeled frames of one video of footage have in common, and no other videos."""
+        return self.batch, self.name.partition("-labeled-")[0]
+
 
 @dataclass(frozen=True)
 class Reading:

@@ -366,3 +366,11 @@ def test_a_label_on_every_frame_of_a_faster_video_stores_each_frame_once_in_its_
         assert sorted(round(frame.time * 12) for frame in frames if frame.label) == [*expected]
         assert len({frame.time for frame in frames}) == len({frame.image for frame in frames}) == len(frames)
         assert all(manifest.label(frame.label).shape == SIZE for frame in frames if frame.label)
+
+
+def test_the_labeled_frames_of_interleaved_clips_are_in_the_order_of_time(tmp_path):
+    """The oracle learns the first of them and is scored on the others, which must not lie between those."""
+    manifest = prepare(footage(tmp_path, range(20, 40), rate=6, clip_frames=4), tmp_path / "footage")
+    domain = Domain(manifest, None, load_label_space("camvid11"), SIZE, ("val",))
+    assert sum("-labeled-" in video.name for video in domain.videos) == 2
+    assert [round(frame.time * 12) for frame in domain.labeled_frames] == [*range(20, 40)]
