@@ -136,7 +136,7 @@ def _sample_writer(domain: Domain, options: Options, with_reference: bool) -> Sa
     frames = [frame for video in domain.videos for frame in video.frames]
     labeled = [k for k, frame in enumerate(frames) if frame.label is not None]
     return SampleWriter(
-        colors=domain.label_space.colors,
+        colors=domain.label_space.overlay_colors,
         recipe=options.recipe,
         reference=options.reference if with_reference else None,
         picks=frozenset(spread_evenly(labeled or range(len(frames)), options.strips)),

@@ -63,7 +63,8 @@ def with_distances(
     curve = accuracy_by_distance(network, domain, distances, device, sheets)
     found = {str(distance): None if math.isnan(miou) else round(miou, 6) for distance, miou in curve.items()}
     strips = [
-        Strip(f"{name}/{k}", _draw_panels(sheet, domain.label_space.colors)) for (name, k), sheet in sheets.items()
+        Strip(f"{name}/{k}", _draw_panels(sheet, domain.label_space.overlay_colors))
+        for (name, k), sheet in sheets.items()
     ]
     return replace(result, metrics=result.metrics | {"miou_by_distance": found}, key_frames=strips)
 

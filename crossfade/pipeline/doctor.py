@@ -231,7 +231,7 @@ def _draw(report: Report, domain: Domain, optical_flow: Path, labeled: bool, cli
             )
         label, painted = video.frames[i].label, None
         if labeled and label is not None:
-            painted = visualization.overlay(now, domain.label(label), domain.label_space.colors, 0.6)
+            painted = visualization.overlay(now, domain.label(label), domain.label_space.overlay_colors, 0.6)
         report.rows.append(_draw_strip(where, now, before, moved, painted))
 
 

@@ -39,12 +39,11 @@ def write_report(comparison: Comparison, evaluations: Path, folder: Path, label_
         if (speed := speed_figure(comparison)) is not None:
             save_figure(speed, temporary / "figures" / SPEED_FIGURE)
             figures.insert(1, (SPEED_FIGURE, speed_caption(comparison)))
-        rows = _read_picture_rows(shown)
+        rows = _read_picture_rows(shown, label_space)
         strips = _write_strips(rows, temporary / "strips")
         videos = _copy_videos(comparison, shown, temporary / "videos")
-        colors = {
-            n: (int(c[0]), int(c[1]), int(c[2])) for n, c in zip(label_space.classes, label_space.colors, strict=True)
-        }
+        painted = zip(label_space.classes, label_space.overlay_colors.tolist(), strict=True)
+        colors = {name: (red, green, blue) for name, (red, green, blue) in painted}
         if clouds := read_clouds(comparison, shown):
             save_figure(gap_figure(clouds, list(label_space.classes), colors), temporary / "figures" / GAP_FIGURE)
             figures.append((GAP_FIGURE, "t-SNE of source and target features"))
@@ -121,7 +120,7 @@ def _read_confusion(folder: Path, recipe: Recipe) -> np.ndarray:
     return total
 
 
-def _read_picture_rows(folders: dict[str, Path]) -> list[PictureRow]:
+def _read_picture_rows(folders: dict[str, Path], space: LabelSpace) -> list[PictureRow]:
     """Collect the sample frames, each with its image, its label and every recipe's prediction (lowest seed)."""
     rows: dict[str, dict[str, np.ndarray]] = {}
     for recipe, folder in folders.items():
@@ -129,8 +128,17 @@ def _read_picture_rows(folders: dict[str, Path]) -> list[PictureRow]:
             panels = rows.setdefault(strip["name"], {})
             for caption in ("frame", "truth", recipe):
                 if caption not in panels and caption in strip["panels"]:
-                    panels[caption] = _read_image(folder / strip["panels"][caption])
+                    panel = _read_image(folder / strip["panels"][caption])
+                    panels[caption] = panel if caption == "frame" else _in_overlay_colors(panel, space)
     return [PictureRow(name, panels) for name, panels in rows.items()]
+
+
+def _in_overlay_colors(panel: np.ndarray, space: LabelSpace) -> np.ndarray:
+    """Give the legend's colors to a stored mask (H, W, 3), which may have those of the label images."""
+    for stored, shown in zip(space.colors, space.overlay_colors, strict=True):
+        if stored.tolist() not in space.overlay_colors.tolist():
+            panel[(panel == stored).all(-1)] = shown
+    return panel
 
 
 def _write_strips(rows: Sequence[PictureRow], folder: Path) -> list[tuple[str, str]]:

@@ -251,3 +251,13 @@ def test_networks_still_get_the_estimated_optical_flow(tmp_path):
     weight = network.temporal.sf_layer.weight.data
     weight[:, :4], weight[:, 4:] = 0.0, weight[:, :4].clone()  # predicts the warped prediction of the frame before
     assert evaluate(network, both, checkpoint=LAST).metrics["miou"] < 1.0
+
+
+def test_classes_whose_default_colors_look_alike_are_painted_apart(tmp_path):
+    domain = video_on_disk(tmp_path / "data")
+    reds = np.array([[200 + k, 20, 60] for k in range(len(COLORS))], np.uint8)
+    space = replace(domain.label_space, colors=reds, uncolored=frozenset(range(len(reds))))
+    (strip,) = evaluate(reader(), replace(domain, label_space=space), checkpoint=LAST, options=Options(strips=1)).strips
+    shown = {*map(tuple, strip.panels["truth"].reshape(-1, 3).tolist())} - {(0, 0, 0)}
+    assert len(shown) > 1
+    assert shown <= {*map(tuple, space.overlay_colors.tolist())}

@@ -15,8 +15,10 @@ import pytest
 from helpers.toy_report import CLASSES, COLORS, PUBLISHED, make, metrics, write
 from rich.console import Console
 
+from crossfade.data.images import read_image
 from crossfade.data.label_space import LabelSpace
 from crossfade.errors import UserError
+from crossfade.io.files import write_png
 from crossfade.metrics.numbers import NUMBERS
 from crossfade.report import print_table, read_results, write_report
 from crossfade.report.comparison import Comparison, Recipe, Value
@@ -338,3 +340,16 @@ def test_a_report_is_utf_8_whatever_the_locale(tmp_path):
     assert done.returncode == 0, done.stderr.decode()
     (report,) = tmp_path.rglob("comparison.md")
     assert report.read_text("utf-8").startswith("# plain → camera")
+
+
+@pytest.mark.parametrize("stored", ["colors", "overlay_colors"])
+def test_stored_masks_are_shown_in_the_colors_of_the_legend(tmp_path, stored):
+    reds = np.array([[200, 20, 60], [205, 20, 60], [210, 20, 60]], np.uint8)
+    space = LabelSpace("toy3", CLASSES, reds, {}, uncolored=frozenset({0, 1, 2}))
+    found, evaluations = write(tmp_path, {"stcl": {0: 0.4}})
+    for name in ("truth", "stcl"):
+        write_png(evaluations / f"stcl/seed-0/panels/00-{name}.png", np.tile(getattr(space, stored)[1], (24, 32, 1)))
+    write_report(read_results("toy", found), evaluations, tmp_path / "report", space)
+    strip = read_image(tmp_path / "report/strips", "00.png")
+    assert (strip == space.overlay_colors[1]).all(-1).sum() == 2 * 24 * 32
+    assert not (strip == reds[1]).all(-1).any()
