@@ -14,6 +14,7 @@ BENCHMARKS = {
     "live": ("live", "the delay and the dropped frames of a stream"),
     "key_frames": ("key_frames", "a model with DAVSS, by the interval of its key frames"),
     "adapt_speed": ("adapt_speed", "`crossfade adapt` step by step, and its teacher in each precision"),
+    "route": ("route", "the README's route by stage, beside an earlier version"),
     "int8": ("int8", "the frozen encoder in crossfade's int8, in torchao and in ONNX Runtime"),
     "photos": ("photos", "`adapt` and `predict` for some photos, and for ten times as many"),
     "teaching": ("teaching", "the response times of the page on which a person corrects the teacher"),

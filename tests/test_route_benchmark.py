@@ -1,0 +1,54 @@
+"""The timing of the README's route, with a checkout whose commands only pretend."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from benchmarks.domain_sets import LabeledSet
+from benchmarks.speed.route import EXPORT, INIT, measure
+from crossfade.errors import UserError
+from crossfade.io.files import write_png
+
+REPRO = """
+from pathlib import Path
+for stage in ("download@source", "download@target", "adapt@own-distilled-0"):
+    print(f"Running stage '{stage}':")
+Path("artifacts/scores/own/distilled").mkdir(parents=True)
+Path("artifacts/scores/own/distilled/seed-0.json").write_text('{"miou": 0.5}')
+"""
+
+
+@pytest.fixture
+def frames(tmp_path):
+    pairs = [(tmp_path / f"images/clip/{k}.png", tmp_path / f"labels/clip/{k}.png") for k in range(4)]
+    for image, label in pairs:
+        write_png(image, np.zeros((4, 4, 3), np.uint8))
+        write_png(label, np.ones((4, 4), np.uint8))
+    return LabeledSet(["floor", "box"], pairs)
+
+
+def checkout(folder, repro):
+    command = "import os, sys\nif sys.argv[1] == 'init': os.mkdir('mine')"
+    files = {"crossfade/__init__.py": "", "crossfade/cli/main.py": command, "dvc.py": repro}
+    for name, program in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(program)
+    return folder
+
+
+def test_its_commands_are_those_of_the_readme():
+    readme = (Path(__file__).parents[1] / "README.md").read_text(encoding="utf-8")
+    assert all(f"crossfade {words}\n" in readme for words in (INIT, EXPORT))
+
+
+def test_stages_of_one_kind_are_timed_together_and_only_the_second_half_has_labels(tmp_path, frames):
+    result = measure(frames, frames, checkout(tmp_path / "checkout", REPRO), tmp_path / "route")
+    assert [*result["seconds"]] == ["init", "DVC's start", "download", "adapt", "export"]
+    assert result["scores"] == {"distilled": {"miou": 0.5}}
+    assert sorted(file.name for file in (tmp_path / "route/annotations/clip").iterdir()) == ["2.png", "3.png"]
+
+
+def test_a_route_that_fails_has_no_time(tmp_path, frames):
+    with pytest.raises(UserError, match="`repro` failed"):
+        measure(frames, frames, checkout(tmp_path / "checkout", "raise SystemExit(1)"), tmp_path / "route")
