@@ -2,7 +2,6 @@
 
 python docs/pictures.py                   the diagrams of the pipeline and of STCL's mixing
 python docs/pictures.py demo FOLDER       both domains, the animation and the recipe's steps, of the demo
-python docs/pictures.py highway FOLDER    the README's frames: FOLDER has drives/, and the models control/ and adapted/
 python docs/pictures.py names FOLDER      frames of drives/, for the adaptation to class names in docs/own-footage.md
 python docs/pictures.py review FOLDER     the page of a review, for the adaptation to drive.mp4
 python docs/pictures.py teach FOLDER      the page of `review --teach`, for the same adaptation
@@ -10,7 +9,7 @@ python docs/pictures.py mlflow URL        MLflow's comparison for the demo, whil
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/clusters.md
 
 drives/ holds Udacity's solidWhiteRight.mp4 and test_video.mp4 (MIT license), and drive.mp4 is the first of them.
-The README's models are those of `python -m benchmarks.accuracy --pairs camvid`, with seed 0.
+The README's pictures are those of `python -m benchmarks.showcase` and `python -m benchmarks.gains`.
 """
 
 import html
@@ -68,20 +67,6 @@ ROAD_COLORS = {
     "dry grass": (255, 225, 60),
     "guardrail": (0, 230, 230),
 }
-CAMVID_COLORS = {
-    "sky": ROAD_COLORS["sky"],
-    "building": (150, 90, 40),
-    "pole": (200, 200, 200),
-    "road": ROAD_COLORS["asphalt"],
-    "sidewalk": (255, 225, 60),
-    "tree": ROAD_COLORS["tree"],
-    "sign": (255, 120, 200),
-    "fence": (20, 40, 220),
-    "car": ROAD_COLORS["car"],
-    "pedestrian": (255, 140, 0),
-    "bicyclist": (0, 230, 230),
-}
-"""CamVid's own colors hardly tell a car from the road."""
 BOX, GAP, MARGIN = (224, 78), 36, 30
 
 
@@ -273,22 +258,6 @@ def last_frames(folder: Path) -> list[np.ndarray]:
     return [[*open_frames(video)][-1] for video in sorted(folder.iterdir())]
 
 
-def draw_highway(folder: str) -> None:
-    """Draw the last frame of each drive with the masks of a control and of an adapted model, in CamVid's classes."""
-    import crossfade as cf
-    from crossfade.visualization import fit, legend, overlay, stacked
-
-    colors, frames = np.array([*CAMVID_COLORS.values()], np.uint8), last_frames(Path(folder, "drives"))
-    rows = [{"real footage": fit(frame, 270)} for frame in frames]
-    for name, title in (("control", "trained in the simulator"), ("adapted", "adapted, without labels")):
-        model = cf.load_model(Path(folder, name))
-        for row, frame in zip(rows, frames, strict=True):
-            row[title] = fit(overlay(frame, cf.predict(model, Image.fromarray(frame)).labels, colors, 0.6), 270)
-    sheet = np.asarray(grid(rows))
-    key = legend([*CAMVID_COLORS], colors, sheet.shape[1])
-    Image.fromarray(stacked([sheet, *key])).save(IMAGES / "highway.jpg", quality=85, optimize=True)
-
-
 def draw_names(folder: str) -> None:
     """Draw the last frame of each video in `drives`, beside an adaptation to the classes of `ROAD_COLORS`."""
     import crossfade as cf
@@ -387,7 +356,6 @@ def save_screenshot(page: "Page", name: str) -> None:
 if __name__ == "__main__":
     commands = {
         "demo": draw_demo,
-        "highway": draw_highway,
         "names": draw_names,
         "review": shoot_review,
         "teach": shoot_lesson,
