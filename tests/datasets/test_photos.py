@@ -185,3 +185,9 @@ def test_labels_find_photos_and_the_frames_of_a_video_beside_them():
 def test_photos_with_the_same_layout_are_no_video():
     write_video("in", [photo(k) // 2 + 120 * MASK[..., None] for k in range(9)])
     assert [len(clip.frames) for clip in kept("in")] == [1] * 9
+
+
+@pytest.mark.parametrize(("name", "lengths"), [("in", [4, 4, 4, 1, 1, 4, 4, 4]), ("in.mp4", [4] * 6)])
+def test_photos_between_the_series_of_a_folder_are_kept(name, lengths):
+    write_video(name, [*pan(0, 12), *pan(1, 1), *pan(2, 1), *pan(3, 12)])
+    assert [len(clip.frames) for clip in kept(name)] == lengths

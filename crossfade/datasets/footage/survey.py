@@ -91,18 +91,17 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
 def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[Stretch]:
     """Divide a video into clips of `clip_frames` frames without a cut: those with motion, or a few of a still shot.
 
-    A photo is a clip of one frame.
+    A photo is a clip of one frame. So is each picture of a folder's shortest shots, which are often its rarest scenes.
     """
     # With the median, one repeated frame does not end a clip.
     moving = _running_median(survey.motion, round(config.rate) | 1) >= config.still
     length, found = config.clip_frames, []
-    has_photos = survey.new_scene is not None and (len(moving) == 1 or survey.new_scene.any())
 
     def clips_of(frames: np.ndarray) -> list[int]:
         return list(frames[::length][: len(frames) // length].tolist())
 
     for shot in np.split(np.arange(len(moving)), np.flatnonzero(shot_starts(survey, config))):
-        if has_photos and len(shot) < min(length, 2 * MIN_CLIP_FRAMES):
+        if survey.new_scene is not None and len(shot) < min(length, 2 * MIN_CLIP_FRAMES):
             found += [Stretch(video, k, 1) for k in shot.tolist()]
             continue
         parts = np.split(shot, 1 + np.flatnonzero(np.diff(moving[shot])))
