@@ -142,6 +142,7 @@ def _sample_writer(domain: Domain, options: Options, with_reference: bool) -> Sa
         picks=frozenset(spread_evenly(labeled or range(len(frames)), options.strips)),
         clip_frames=options.clip_frames,
         labeled=bool(labeled),
+        classes=domain.label_space.classes,
     )
 
 

@@ -31,10 +31,12 @@ class Strip:
     Attributes:
         name: "split/video/frame".
         panels: {caption: (H, W, 3) uint8}, in the order they are shown: frame, truth, reference, recipe.
+        overlay: (H, W, 3) uint8, the recipe's prediction on the frame.
     """
 
     name: str
     panels: dict[str, np.ndarray]
+    overlay: np.ndarray | None = None
 
     def image(self, columns: int | None = None) -> np.ndarray:
         """Draw the equally sized panels under their captions, side by side or in rows of `columns`."""
@@ -57,6 +59,7 @@ class SampleWriter:
         clip_frames: number of frames of the video, counted from the first.
         labeled: whether any frame has a label. One without then shows an empty label, so that panels stay in place.
         clip: frames of the video so far, (H, W, 3) uint8 RGB.
+        classes: their names, by which a strip's overlay leaves the background unpainted.
     """
 
     colors: np.ndarray
@@ -67,6 +70,7 @@ class SampleWriter:
     labeled: bool = True
     strips: list[Strip] = field(default_factory=list)
     clip: list[np.ndarray] = field(default_factory=list)
+    classes: tuple[str, ...] = ()
 
     def wants(self, position: int) -> bool:
         """Return whether the frame at this position in the evaluation is shown in a sample image or in the video."""
@@ -109,7 +113,8 @@ class SampleWriter:
         }
         if position in self.picks:
             painted = {caption: visualization.colorize(labels, self.colors) for caption, labels in shown.items()}
-            self.strips.append(Strip(name, {"frame": picture, **painted}))
+            overlay = visualization.overlay(picture, shown[self.recipe], self.colors, classes=self.classes)
+            self.strips.append(Strip(name, {"frame": picture, **painted}, overlay))
         if position < self.clip_frames:
             painted = {c: visualization.overlay(picture, labels, self.colors, 0.65) for c, labels in shown.items()}
             panels = {"frame": picture, **painted}
@@ -170,7 +175,7 @@ class Evaluation:
     def shown_beside(self, other: "Evaluation") -> "Evaluation":
         """Return a copy whose strips also show another network's predictions on the same frames, captioned "beside"."""
         pairs = zip(self.strips, other.strips, strict=True)
-        strips = [Strip(one.name, one.panels | {"beside": [*more.panels.values()][-1]}) for one, more in pairs]
+        strips = [replace(one, panels=one.panels | {"beside": [*more.panels.values()][-1]}) for one, more in pairs]
         return replace(self, strips=strips)
 
     def save(self, folder: str | os.PathLike[str]) -> None:

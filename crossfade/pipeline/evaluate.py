@@ -8,7 +8,6 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-import cv2
 import numpy as np
 import torch
 
@@ -115,9 +114,7 @@ def score(
         result.save(pictures)
         if changes is not None:
             changes.save(pictures)
-        if result.strips:
-            panels = ([*strip.panels.values()] for strip in result.strips)
-            overlays = [cv2.addWeighted(frame, 0.5, prediction, 0.5, 0) for frame, *_, prediction in panels]
+        if overlays := [strip.overlay for strip in result.strips if strip.overlay is not None]:
             write_png(pictures / OVERLAYS, visualization.stacked(overlays))
         write_json(pictures / SCORED, {"inputs": inputs, "metrics": (metrics := result.metrics)}, checked=True)
         # MLflow receives complete evaluations only; DVC reports a failed one.

@@ -261,3 +261,14 @@ def test_classes_whose_default_colors_look_alike_are_painted_apart(tmp_path):
     shown = {*map(tuple, strip.panels["truth"].reshape(-1, 3).tolist())} - {(0, 0, 0)}
     assert len(shown) > 1
     assert shown <= {*map(tuple, space.overlay_colors.tolist())}
+
+
+def test_an_overlay_leaves_the_background_unpainted(tmp_path):
+    domain = video_on_disk(tmp_path / "data")
+    space = replace(domain.label_space, classes=("wall", "background", "block", "other block"))
+    (strip,) = evaluate(reader(), replace(domain, label_space=space), checkpoint=LAST, options=Options(strips=1)).strips
+    frame, *_, prediction = strip.panels.values()
+    is_background = (prediction == space.overlay_colors[1]).all(2)
+    assert 0 < is_background.mean() < 1
+    assert np.array_equal(strip.overlay[is_background], frame[is_background])
+    assert not np.array_equal(strip.overlay, frame)
