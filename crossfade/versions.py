@@ -28,7 +28,7 @@ TEACHING = 1
 NAMING = 11
 """The version of how names and regions shape a teacher; only teachers that use them depend on it."""
 
-VOTING = 14
+VOTING = 15
 """The version of the candidates and of their vote; only the stages `candidates` and `label` depend on it."""
 
 CORRECTION = 4

@@ -206,6 +206,7 @@ adapt:
       rules: {patch_weight: 1.0}   # where regions fail, the detail branch draws the outlines
       vote:
         candidates: [teacher, refined_teacher, recolored]
+        scored_frames: 40   # with 8, the choice of frames can decide a close vote
         prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
         dispute: 1.0
   trained_head:        # it has learned from many frames before

@@ -126,7 +126,8 @@ class VoteConfig(Section):
     Attributes:
         candidates: Keys of `crossfade.vote.CANDIDATES`.
         scored_frames: The largest number of frames on which the scale consistency is measured.
-        sharpness: A candidate's weight is 1 − its score to the minus this power; 0: all weigh the same.
+        sharpness: A candidate's weight is 1 − its score to the minus this power; 0: the scores do not matter. Those
+            that follow the teacher share the weight of their best one, and so do the others.
         min_weight: A candidate with a smaller share of the vote is left out, unless it is the best one.
         dispute: A pixel stays unlabeled if the students give a rarer class this fraction of the winner's votes; 1: none
             does. A model of the source overlooks a rare class more often than it invents one, so training on its own

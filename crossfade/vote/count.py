@@ -1,7 +1,8 @@
 """Weigh the candidates and count their votes, from nothing but their predictions and the options of the vote.
 
 A score has two factors. The `disputes` tell whether a candidate knows what things are, and its scale `consistency`
-whether it can draw them. A student votes after its `calibration`.
+whether it can draw them. Regions that the vote rejects do no harm, and so lower no score. A student votes after its
+`calibration`.
 
 Where a few frames have true labels, the mIoU on them is half of the score. Alone, it would favor a candidate that has
 memorized these frames.
@@ -84,7 +85,9 @@ class Vote:
             scorers.append(Scorer(known, size, class_pixels, labeled))
         scored_as = {name: TEACHER if CANDIDATES[name].follows_teacher else name for name in config.candidates}
         consistency = scorers[0](predict, [*scored_as.values()])
-        regions = disputes.region_scores(config.min_likeness, [k for k, count in enumerate(class_pixels) if count])
+        look_alikes = disputes.rejected(config.false_likeness)
+        classes = [k for k, count in enumerate(class_pixels) if count]
+        regions = disputes.without(look_alikes).region_scores(config.min_likeness, classes)
         factors = {
             name: {"scale_consistency": consistency[other], "region_score": regions[name]}
             for name, other in scored_as.items()
@@ -94,15 +97,22 @@ class Vote:
             accuracy = scorers[1](predict, config.candidates)
             scores = {name: (scores[name] + accuracy[name]) / 2 for name in scores}
         kept = _by_image((each for each in disputes.regions if (each.belief(config.sure_likeness) or 0) > 0.5), places)
-        rejected = _by_image(disputes.rejected(config.false_likeness), places)
+        rejected = _by_image(look_alikes, places)
         students = [name for name in config.candidates if not CANDIDATES[name].follows_teacher]
         powers = {name: best_power(predict, name, config.prior_powers, places, scorers) for name in students}
         return cls(config, scores, class_pixels, size, labeled, factors, kept, powers, rejected, disputes.background)
 
     @property
     def weights(self) -> dict[str, float]:
-        """The candidates that vote, with their shares of the vote."""
+        """The candidates that vote, with their shares of the vote.
+
+        Those that follow the teacher make its mistakes, so together they weigh as much as the best of them, and so do
+        the others. Otherwise, the side with more candidates would win each tie.
+        """
         shares = self._shares([*self.scores.values()])
+        follows = torch.tensor([CANDIDATES[name].follows_teacher for name in self.scores])
+        own_side = shares * (follows[:, None] == follows)
+        shares = F.normalize(shares * F.normalize(own_side, 1, 1).amax(1), 1, 0)
         kept = F.normalize(shares * (shares >= shares.max().clamp(max=self.config.min_weight)), 1, 0)
         return {name: share for name, share in zip(self.scores, kept.tolist(), strict=True) if share}
 

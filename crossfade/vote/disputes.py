@@ -2,7 +2,9 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from copy import deepcopy
+from typing import Self
 
 import cv2
 import numpy as np
@@ -76,6 +78,13 @@ class Disputes(BaseModel):
         for each in unlike:
             shares[each.candidate, each.label] += each.area / self.areas[each.candidate][each.label]
         return [each for each in unlike if shares[each.candidate, each.label] >= UNUSUAL]
+
+    def without(self, regions: Iterable[Dispute]) -> Self:
+        """Return the disputes as if the candidates had not found some of the regions."""
+        gone, areas = {*regions}, deepcopy(self.areas)
+        for each in gone:
+            areas[each.candidate][each.label] -= each.area
+        return self.model_copy(update={"areas": areas, "regions": [each for each in self.regions if each not in gone]})
 
     def region_scores(self, min_likeness: float, classes: Sequence[int]) -> dict[str, float]:
         """Estimate each candidate's mIoU in some classes as if its borders were exact.

@@ -125,7 +125,16 @@ def test_a_disputed_rare_class_is_never_taught_as_its_surroundings(domain, stude
 
 
 def test_a_teacher_with_two_thirds_of_the_vote_corrects_what_a_student_invents(domain):
-    assert voted(dict.fromkeys(NAMES, 0.8), right, sure(blind(0)), domain)[20, 8] == GREEN
+    vote = Vote(CONFIG, {TAUGHT: 0.822, REFINED: 0.822, PRETRAINED: 0.8}, PIXELS, domain.size)
+    assert vote.weights[PRETRAINED] == pytest.approx(1 / 3, abs=0.01)
+    assert voted(vote, right, sure(blind(0)), domain)[20, 8] == GREEN
+
+
+@pytest.mark.parametrize("names", [(TAUGHT, PRETRAINED), NAMES, (TAUGHT, PRETRAINED, "restyled", "recolored")])
+def test_more_candidates_give_their_side_no_more_of_the_vote(domain, names):
+    weights = Vote(CONFIG, dict.fromkeys(names, 0.8), PIXELS, domain.size).weights
+    assert (weights.keys(), sum(weights.values())) == ({*names}, pytest.approx(1))
+    assert weights[TAUGHT] + weights.get(REFINED, 0) == pytest.approx(0.5)
 
 
 @pytest.mark.parametrize("voter", [TAUGHT, REFINED])

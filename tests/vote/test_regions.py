@@ -100,6 +100,12 @@ def test_a_look_alike_on_which_all_agree_goes_to_the_background_and_is_shown(tmp
     assert {each["region_score"] for each in found.vote.factors.values()} == {1}
 
 
+def test_a_look_alike_that_is_rejected_costs_its_finder_no_votes(tmp_path):
+    found = vote_on(tmp_path, YELLOW, scene, with_thing, classes=ON_BACKGROUND)
+    assert (found.labels, found.vote.weights) == ({GREEN}, {"source_model": 1})
+    assert [each.label for each in found.doubts] == [BLUE]
+
+
 @pytest.mark.parametrize(
     "options",
     [

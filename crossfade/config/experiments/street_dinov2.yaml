@@ -51,6 +51,7 @@ teachers:              # they write pseudo-labels for the target before a recipe
     propagate: 0
     vote:
       candidates: [teacher, refined_teacher, recolored]
+      scored_frames: 40
       prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
       dispute: 1.0
     rules: {patch_weight: 1.0}
