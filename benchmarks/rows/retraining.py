@@ -33,11 +33,12 @@ from crossfade.training.trainer import Trainer
 OVER_TIME: dict[str, dict[str, Any]] = {
     "warped": {},
     "no_time": {},
+    "no_renewal": {"method": {"anchor": 1.0}},
     "stcl": {},
     "clips": {"temporal": "fusion", "method": {"mixing": {"directions": ["S->S", "S->T", "T->S", "T->T"]}}},
     "aligned": {"method": {"alignment": {"kind": "mmd", "spans": [1]}}},
 }
-"""The ways to use video, with what they change in the recipe. The first two change the pseudo-labels instead."""
+"""The ways to use the footage, with what they change in the recipe. The first two change the pseudo-labels instead."""
 WITH_STCL = ("stcl", "clips", "aligned")
 """The ways in which STCL takes the place of the default student's method."""
 
