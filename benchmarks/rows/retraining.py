@@ -33,12 +33,13 @@ from crossfade.training.trainer import Trainer
 OVER_TIME: dict[str, dict[str, Any]] = {
     "warped": {},
     "no_time": {},
-    "no_renewal": {"method": {"anchor": 1.0}},
     "stcl": {},
     "clips": {"temporal": "fusion", "method": {"mixing": {"directions": ["S->S", "S->T", "T->S", "T->T"]}}},
     "aligned": {"method": {"alignment": {"kind": "mmd", "spans": [1]}}},
 }
-"""The ways to use the footage, with what they change in the recipe. The first two change the pseudo-labels instead."""
+"""The ways to use video, with what they change in the recipe. The first two change the pseudo-labels instead."""
+WAYS = OVER_TIME | {"no_renewal": {"method": {"anchor": 1.0}}}
+"""Those, and one that only the default student has."""
 WITH_STCL = ("stcl", "clips", "aligned")
 """The ways in which STCL takes the place of the default student's method."""
 
@@ -65,7 +66,7 @@ def train_supervised(result: Path, out: Path, seed: int, frames: Path | None = N
 
 
 def train_over_time(result: Path, out: Path, seed: int, way: str) -> None:
-    """Adapt again, in a copy of the result, with one of the ways `OVER_TIME`."""
+    """Adapt again, in a copy of the result, with one of the `WAYS`."""
     with TemporaryDirectory() as copy:
         work = ResultWorkspace(shutil.copytree(result / WORK, Path(copy, WORK)))
         params, runtime = read_params(work.root / FILE), Runtime(device="cpu", title=out.name)
@@ -91,7 +92,7 @@ def _adaptation(pair: DomainPair, params: Params, seed: int, way: str) -> Run:
     if way in WITH_STCL and name == "tuned_mean_teacher":
         # An encoder that learns has no cached features of whole frames, so crops take their place.
         options["method"] = preset("recipes", "detail_stcl")["method"] | {"whole_frames": 0.0, "self_training": 1.0}
-    changed = params.model_copy(update={"recipes": {name: Recipe(**merged(options, OVER_TIME[way]))}})
+    changed = params.model_copy(update={"recipes": {name: Recipe(**merged(options, WAYS[way]))}})
     return replace(Run.adaptation(pair, changed, name, seed), start=Run.adaptation(pair, params, name, seed).start)
 
 

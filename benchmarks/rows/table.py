@@ -13,7 +13,7 @@ from benchmarks.pairs import Pair
 from benchmarks.rows.distilling import VARIANTS, train_variant
 from benchmarks.rows.forgetting import PARTS, train_without
 from benchmarks.rows.persons import answer_until, true_labels
-from benchmarks.rows.retraining import OVER_TIME, train_over_time, train_supervised
+from benchmarks.rows.retraining import OVER_TIME, WAYS, train_over_time, train_supervised
 from benchmarks.rows.strokes import fixes, strokes
 from benchmarks.rows.trial import Result, Trial
 from benchmarks.rows.unet import UNet
@@ -207,12 +207,13 @@ ROWS = {
     "numbered": Row(_numbered, _has_source),
     "shuffled": Row(_shuffled, _has_source),
     "plain": Row(_plain, _has_source),
-    **dict.fromkeys(OVER_TIME, Row(_over_time, _has_source)),
+    **dict.fromkeys(WAYS, Row(_over_time, _has_source)),
     **dict.fromkeys(PARTS, Row(_without, lambda pair: pair.is_street and pair.is_video)),
     "before": Row(Trial.adapt),
 }
 STUDENTS_OF: dict[str, tuple[str | None, ...]] = {
     **dict.fromkeys(("control", "tuned1", "tuned4", "oracle", *OVER_TIME), (None, *WITH_DETAIL)),
     **dict.fromkeys(PARTS, (None,)),
+    "no_renewal": (None, "dinov2-tuned"),
 }
 """The values of `--student` for the rows that not every student has."""
