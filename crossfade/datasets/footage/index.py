@@ -103,8 +103,11 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1, *, score_all:
     found = _find_unlabeled_clips(config, surveys, labeled, score_all)
     # A few seconds of video make a few short clips.
     while sum(stretch.count > 1 for stretch in found) < least and config.clip_frames > MIN_CLIP_FRAMES:
-        config = config.model_copy(update={"clip_frames": max(MIN_CLIP_FRAMES, config.clip_frames // 2)})
-        found = _find_unlabeled_clips(config, surveys, labeled, score_all)
+        shorter = config.model_copy(update={"clip_frames": max(MIN_CLIP_FRAMES, config.clip_frames // 2)})
+        others = _find_unlabeled_clips(shorter, surveys, labeled, score_all)
+        if len(found) >= least and sum(s.count for s in others) < sum(s.count for s in found):
+            break  # there are enough photos, and shorter clips would lose frames
+        config, found = shorter, others
     # Labeled clips that are trained on may cover all of the footage, as they do a simulator's.
     is_covered = config.labels is not None and any(clip.video.split == "train" for clip in labeled)
     if len(found) < least and not is_covered:
