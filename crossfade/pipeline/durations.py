@@ -115,8 +115,9 @@ class Durations:
         share = math.prod(map(min, training.crop or self.pair.size, self.pair.size)) / math.prod(self.pair.size)
         crops = training.steps * training.accumulate * training.batch * frames_per_step(model, method, self.pair)
         size = size_of(model)
-        is_frozen = 2 * size.learned < size.weights or (isinstance(method, MeanTeacherConfig) and method.new_head)
-        return crops * share * (PASSES_PER_FROZEN_CROP if is_frozen else PASSES_PER_CROP) * self.forward(network)
+        frozen = 1.0 if 2 * size.learned < size.weights else _share_of_frozen_steps(method)
+        passes = frozen * PASSES_PER_FROZEN_CROP + (1 - frozen) * PASSES_PER_CROP
+        return crops * share * passes * self.forward(network)
 
     def _on_features(self, network: str, frames: float) -> float:
         """Estimate the training of a head on the cached features of some frames."""
@@ -173,6 +174,13 @@ def _target_frames(place: Workspace, pair: Pair, *splits: str) -> int:
     with suppress(UserError):
         return sum(len(video.frames) for video in Manifest.load(place.data(pair.target)).split(*splits))
     return 0
+
+
+def _share_of_frozen_steps(method: MethodConfig) -> float:
+    """Return the share of the steps in which a method holds an encoder still that otherwise learns."""
+    if not isinstance(method, MeanTeacherConfig):
+        return 0.0
+    return 1.0 if method.new_head else method.whole_frames
 
 
 def _seconds(work: Callable[[], object]) -> float:

@@ -13,7 +13,7 @@ from dvc.repo import Repo
 from helpers.small_adaptation import TEACHER
 from helpers.toy_towns import SELF_TRAINING, TOWNS
 
-from crossfade.config.schema import read_params
+from crossfade.config.schema import Params, read_params
 from crossfade.data import room
 from crossfade.errors import UserError
 from crossfade.pipeline import durations
@@ -105,6 +105,19 @@ def test_the_time_is_announced_once_and_grows_with_the_steps_and_the_seeds(proje
     assert longer == pytest.approx(100_000 * 2 * 2 * durations.PASSES_PER_CROP * 0.5 / 60, rel=0.02)
     monkeypatch.setenv("CROSSFADE_JOB", "1")
     assert announced_minutes(capsys, [4]) is None
+
+
+def test_steps_behind_a_frozen_encoder_take_less_time(project, monkeypatch):
+    def seconds(**options):
+        method = {"name": "mean_teacher", "teacher": METHOD["teacher"], **options}
+        params = Params.model_validate(RAW | {"recipes": {"taught": {"network": "wide", "method": method}}})
+        return durations.Durations(params, params.pairs["town"], 10, torch.device("cpu")).adapt("taught")
+
+    monkeypatch.setattr(durations, "_seconds", lambda work: 0.5)
+    monkeypatch.setattr(durations, "frames_per_step", lambda *_: 2)
+    learning, frozen = seconds(), seconds(new_head=True)
+    assert frozen < learning
+    assert seconds(whole_frames=0.75) == pytest.approx(0.75 * frozen + 0.25 * learning)
 
 
 def test_only_missing_results_take_time(project):
