@@ -1,15 +1,15 @@
-"""Run a frozen transformer in lower precision on devices that have instructions for it.
+"""Run a transformer in lower precision on devices that have instructions for it.
 
-Nearly all of the encoder's time goes into matrix products. Its linear layers are computed in 8-bit integers, and the
-attention in bfloat16. Activations get one scale for each token, because a few tokens of DINOv2 are many times as large
-as the others: with one scale for the whole tensor, the others would be rounded to zero.
+Nearly all of the encoder's time goes into matrix products. Its frozen linear layers are computed in 8-bit integers, and
+the attention in bfloat16. Activations get one scale for each token, because a few tokens of DINOv2 are many times as
+large as the others: with one scale for the whole tensor, the others would be rounded to zero.
 
 The first block is not quantized: in DINOv2 and SigLIP, it would cause more error than all other blocks together.
 """
 
 import copy
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Self, final
 
 import torch
@@ -139,28 +139,33 @@ class ReducedEncoder:
 
 
 @final
-class FrozenInInt8(TorchFunctionMode):
-    """A context in which a CPU computes the linear layers of a network in int8, as far as no gradient passes them.
+class FastestProducts(TorchFunctionMode):
+    """A context in which a CPU computes the linear layers of a network that trains in its fastest formats.
 
-    The network is not changed, so its checkpoints and its copies keep their weights in float32.
+    Frozen layers use int8, as far as no gradient passes them, and layers that learn use bfloat16. Autocast is hardly
+    faster, and would round the head and the loss too. The network is not changed, so its checkpoints and its copies
+    keep their weights in float32.
+
+    Attributes:
+        precision: The formats that are in use, of those that this CPU has.
     """
 
     def __init__(self, network: nn.Module) -> None:
         super().__init__()
-        precision = Precision.fastest(torch.device("cpu"))
-        frozen = frozen_layers(network)
-        self._layers = {id(each.weight): Int8Linear(each, precision.weight_bits) for each in frozen if precision.int8}
+        fastest = Precision.fastest(torch.device("cpu"))
+        frozen = [each for each in _later_layers(network) if fastest.int8 and not each.weight.requires_grad]
+        linear = (each.weight for each in network.modules() if type(each) is nn.Linear)
+        self._frozen = {id(each.weight): Int8Linear(each, fastest.weight_bits) for each in frozen}
+        self._learning = {id(weight) for weight in linear if fastest.bf16 and weight.requires_grad}
+        self.precision = replace(fastest, int8=bool(self._frozen), bf16=bool(self._learning))
 
     def __torch_function__(self, func: Callable[..., Any], types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        """Replace the products with the frozen weights, and run every other function as it is."""
-        if func is F.linear and not args[0].requires_grad and id(args[1]) in self._layers:
-            return self._layers[id(args[1])](args[0])
+        """Replace the products with the network's weights, and run every other function as it is."""
+        if func is F.linear and id(args[1]) in self._frozen and not args[0].requires_grad:
+            return self._frozen[id(args[1])](args[0])
+        if func is F.linear and id(args[1]) in self._learning and not kwargs:
+            return func(*(None if each is None else each.bfloat16() for each in args)).to(args[0].dtype)
         return func(*args, **kwargs or {})
-
-
-def frozen_layers(network: nn.Module) -> list[nn.Linear]:
-    """List the layers that `FrozenInInt8` converts."""
-    return [each for each in _later_layers(network) if not each.weight.requires_grad]
 
 
 def in_int8(network: VideoNetwork) -> VideoNetwork:

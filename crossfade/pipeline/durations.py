@@ -115,8 +115,11 @@ class Durations:
         share = math.prod(map(min, training.crop or self.pair.size, self.pair.size)) / math.prod(self.pair.size)
         crops = training.steps * training.accumulate * training.batch * frames_per_step(model, method, self.pair)
         size = size_of(model)
-        frozen = 1.0 if 2 * size.learned < size.weights else _share_of_frozen_steps(method)
+        encoder_learns = 2 * size.learned >= size.weights
+        frozen = _share_of_frozen_steps(method) if encoder_learns else 1.0
         passes = frozen * PASSES_PER_FROZEN_CROP + (1 - frozen) * PASSES_PER_CROP
+        if encoder_learns and size.patch and training.precision == "fastest" and Precision.fastest(self.device).bf16:
+            passes /= SPEEDUP[False, True]
         return crops * share * passes * self.forward(network)
 
     def _on_features(self, network: str, frames: float) -> float:

@@ -28,8 +28,8 @@ class TrainingConfig(Section):
             `predict`, and not stretched to that size. It needs a `crop`.
         precision: "fp32"; "bf16", automatic mixed precision; or "fastest": that on a GPU with bfloat16, and on a CPU
             int8 for the linear layers that do not learn, such as those of a frozen transformer, also in an `offline`
-            teacher of the kind `recipe`. On a T4 or a V100, it is float16 with a gradient scaler for `supervised`,
-            `self_training`, `stcl` and `mean_teacher`.
+            teacher of the kind `recipe`, and bfloat16 for those that learn, if it has instructions for that. On a T4 or
+            a V100, it is float16 with a gradient scaler for `supervised`, `self_training`, `stcl` and `mean_teacher`.
         deterministic: whether torch uses only deterministic algorithms. On a GPU this is slower, and it is refused
             before the first step for the methods `etc` and `davss`, STCL's `temporal_weight`, the network `psp` and a
             trainable plain vision transformer.

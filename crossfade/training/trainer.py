@@ -9,7 +9,7 @@ import hashlib
 import logging
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, closing
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, final
@@ -21,7 +21,7 @@ from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import Windows
 from crossfade.device import deterministic_algorithms, warn_of_emulated_bf16
 from crossfade.errors import UserError, error_context
-from crossfade.frozen.precision import FrozenInInt8, Precision, frozen_layers
+from crossfade.frozen.precision import FastestProducts, Precision
 from crossfade.io.environment import only_float32
 from crossfade.methods.base import Method, Schedule, StepOutput
 from crossfade.progress import StepProgress
@@ -78,8 +78,8 @@ class Trainer:
         config = self.config if method.schedule is None else _on_schedule(self.config, method.schedule)
         device = self.accelerator.device
         steps, fastest = _formats(config, method, device), Precision.fastest(device)
-        if config.precision == "fastest" and device.type == "cpu":  # see `FrozenInInt8`
-            steps = replace(fastest, bf16=False) if frozen_layers(method.network) else Precision()
+        if config.precision == "fastest" and device.type == "cpu":
+            steps = FastestProducts(method.network).precision
         return {"steps": str(steps), "features": str(fastest)}
 
     def fit(
@@ -225,12 +225,12 @@ class _Training:
     def _autocast(self) -> AbstractContextManager[Any]:
         device, precision = self.accelerator.device, self.config.precision
         if precision == "fastest" and device.type == "cpu":
-            return self._frozen_in_int8
+            return self._fastest_products
         return self.formats.autocast(device)
 
     @cached_property
-    def _frozen_in_int8(self) -> FrozenInInt8:
-        return FrozenInInt8(self.method.network)  # at the first step, when the network has its weights
+    def _fastest_products(self) -> FastestProducts:
+        return FastestProducts(self.method.network)  # at the first step, when the network has its weights
 
     def _finish(self, method: Method) -> None:
         """Call `finish` of the method, or of the probe's copy of it."""

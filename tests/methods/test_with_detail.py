@@ -14,7 +14,7 @@ from crossfade.config.presets import preset
 from crossfade.config.schema import check_params, read_params
 from crossfade.data.dataset import ClipDataset
 from crossfade.errors import UserError
-from crossfade.frozen.precision import FrozenInInt8, Precision
+from crossfade.frozen.precision import FastestProducts, Precision
 from crossfade.io.results import checksums
 from crossfade.methods import build_method, method_config
 from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
@@ -89,7 +89,7 @@ def test_features_of_an_encoder_that_learns_are_not_cached():
 def test_frozen_layers_compute_in_int8_and_those_after_them_learn():
     frame, image = network(trained_blocks=1).frame, torch.rand(1, 3, 32, 32)
     exact = frame.encode(image)[16]
-    with FrozenInInt8(frame):
+    with FastestProducts(frame):
         rounded = frame.encode(image)[16]
     rounded.square().mean().backward()
     assert 0 < (rounded - exact).abs().mean() < 0.05 * exact.abs().mean()

@@ -16,6 +16,7 @@ from helpers.toy_towns import SELF_TRAINING, TOWNS
 from crossfade.config.schema import Params, read_params
 from crossfade.data import room
 from crossfade.errors import UserError
+from crossfade.frozen.precision import Precision
 from crossfade.pipeline import durations
 from crossfade.pipeline.needs import Needs, computes_on_cpu
 from crossfade.pipeline.prepare import make_data_set
@@ -118,6 +119,20 @@ def test_steps_behind_a_frozen_encoder_take_less_time(project, monkeypatch):
     learning, frozen = seconds(), seconds(new_head=True)
     assert frozen < learning
     assert seconds(whole_frames=0.75) == pytest.approx(0.75 * frozen + 0.25 * learning)
+
+
+def test_a_transformer_that_learns_takes_less_time_where_there_is_bfloat16(monkeypatch):
+    def seconds(bf16, precision="fastest", trained_blocks=12):
+        monkeypatch.setattr(Precision, "fastest", lambda device: Precision(bf16=bf16))
+        network = {"kind": "detailed_vit", "pretrained": False, "trained_blocks": trained_blocks}
+        recipe = {"network": "wide", "method": {"name": "supervised"}, "training": {"precision": precision}}
+        params = Params.model_validate(RAW | {"networks": {"wide": network}, "recipes": {"taught": recipe}})
+        return durations.Durations(params, params.pairs["town"], 10, torch.device("cpu")).adapt("taught")
+
+    monkeypatch.setattr(durations.Durations, "forward", lambda *_: 0.5)
+    monkeypatch.setattr(durations, "frames_per_step", lambda *_: 2)
+    assert seconds(True) < seconds(False) == seconds(True, "fp32")
+    assert seconds(True, trained_blocks=0) == seconds(False, trained_blocks=0)
 
 
 def test_only_missing_results_take_time(project):
