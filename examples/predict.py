@@ -18,7 +18,7 @@ def main(name: str, video: str, out: str) -> None:
     frames, confidences = open_frames(Path(video)), []
     with VideoWriter(Path(out), frames.rate or 12.0) as writer:  # a folder of frames has no rate
         for result in cf.predict(model, frames):
-            writer.add(overlay(result.frame, result.labels, model.colors))
+            writer.add(overlay(result.frame, result.labels, model.colors, classes=model.classes))
             confidences.append(float(result.confidence.mean()))
     print(f"{len(confidences)} frames, mean confidence {sum(confidences) / len(confidences):.2f}")
 

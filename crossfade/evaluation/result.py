@@ -59,7 +59,7 @@ class SampleWriter:
         clip_frames: number of frames of the video, counted from the first.
         labeled: whether any frame has a label. One without then shows an empty label, so that panels stay in place.
         clip: frames of the video so far, (H, W, 3) uint8 RGB.
-        classes: their names, by which a strip's overlay leaves the background unpainted.
+        classes: their names, by which a strip's overlay and the video leave the background unpainted.
     """
 
     colors: np.ndarray
@@ -116,8 +116,10 @@ class SampleWriter:
             overlay = visualization.overlay(picture, shown[self.recipe], self.colors, classes=self.classes)
             self.strips.append(Strip(name, {"frame": picture, **painted}, overlay))
         if position < self.clip_frames:
-            painted = {c: visualization.overlay(picture, labels, self.colors, 0.65) for c, labels in shown.items()}
-            panels = {"frame": picture, **painted}
+            panels = {"frame": picture} | {
+                caption: visualization.overlay(picture, labels, self.colors, 0.65, self.classes)
+                for caption, labels in shown.items()
+            }
             self.clip.append(visualization.strip(list(panels.values()), list(panels), CLIP_HEIGHT))
 
 

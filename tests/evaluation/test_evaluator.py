@@ -12,12 +12,14 @@ import torch.nn.functional as F
 from helpers.toy_video import COLORS, reader, scene, video_on_disk, write_optical_flow
 from sklearn.metrics import jaccard_score
 
+from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import frames_in_order
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import UserError
 from crossfade.evaluation.config import EvaluationConfig, EvaluationDomain
 from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import accuracy_by_distance
+from crossfade.evaluation.result import SampleWriter
 from crossfade.metrics import METRICS, Sample
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.metrics.video_consistency import VideoConsistency
@@ -272,3 +274,14 @@ def test_an_overlay_leaves_the_background_unpainted(tmp_path):
     assert 0 < is_background.mean() < 1
     assert np.array_equal(strip.overlay[is_background], frame[is_background])
     assert not np.array_equal(strip.overlay, frame)
+
+
+def test_the_video_leaves_the_background_unpainted():
+    def shown(label):
+        writer = SampleWriter(COLORS, "stcl", None, frozenset(), 1, classes=("wall", "background", "block", "rest"))
+        labels = np.full((24, 32), label, np.uint8)
+        writer.add(0, "val/a/0", np.full((24, 32, 3), 90, np.uint8), labels, labels, None)
+        return writer.clip[0]
+
+    assert np.array_equal(shown(1), shown(IGNORE))
+    assert not np.array_equal(shown(0), shown(IGNORE))
