@@ -51,7 +51,7 @@ class AdaptConfig:
         pretraining: how a student with a detail branch first learns the source; None for the others.
         budget: the kind of machine that the sizes and numbers are meant for.
         flip: as in `Pair`.
-        reasons: sentences on how the source's labels have chosen the size.
+        reasons: sentences on how the frames and the source's labels have chosen the size.
         distilled: the entry of `continued` that distills the student into a small network, if that is asked for.
         fine_tuning: as in `Recipe`. Without it, the teacher and the student read the labeled frames from the start.
     """

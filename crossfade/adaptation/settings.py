@@ -29,6 +29,8 @@ from crossfade.config.schema import Continued
 from crossfade.config.students import DISTILLED, FROZEN, MEMORY_RECIPE, SMALL_NETWORK, STUDENTS
 from crossfade.data.dataset import fitted_size, rows_to_store, shrinking_note
 from crossfade.data.rest import rest_class
+from crossfade.data.scale_plan import plan_without_labels
+from crossfade.data.survival import InputPlan
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.given_labels import paths_of
@@ -100,7 +102,8 @@ def resolve(given: Given) -> AdaptConfig:
     if "street_with_names" in names:  # the teacher renders the towns that are otherwise the source
         values["teacher"]["towns"] = values["teacher"]["source_frames"]
     values = merged(values, _for_model(given, values))
-    values = merged(values, _for_shape(given.shape, values))
+    plan = _input_plan(given, fitted_size(given.shape, values["size"]))
+    values = merged(values, _for_shape(given.shape, plan.size, values))
     values = merged(values, _for_size(given, values))
 
     teacher = _teacher(given, planned := FoundationOptions(**values["teacher"]))
@@ -121,6 +124,7 @@ def resolve(given: Given) -> AdaptConfig:
         network=_network(given),
         budget=given.budget,
         flip=given.flip,
+        reasons=plan.sentences,
     )
     factor = given.minutes / DEFAULT_MINUTES if given.steps is None else given.steps / config.steps
     config = replace(config, teacher=updated(teacher, frames=round(teacher.frames * max(1.0, factor) ** 0.5)))
@@ -224,9 +228,15 @@ def _for_model(given: Given, values: Mapping[str, Any]) -> Values:
     }
 
 
-def _for_shape(shape: tuple[int, int], values: Mapping[str, Any]) -> Values:
-    """Fit all sizes to the aspect ratio of frames (H, W)."""
-    size = fitted_size(shape, values["size"])
+def _input_plan(given: Given, usual: tuple[int, int]) -> InputPlan:
+    """Let a new head on a frozen transformer read small frames with fewer pixels; its teacher still needs them all."""
+    if given.start.student == FROZEN and given.start.model is None and not given.start.is_sized:
+        return plan_without_labels([given.shape, *given.other_shapes], usual)
+    return InputPlan(usual, 1.0)
+
+
+def _for_shape(shape: tuple[int, int], size: tuple[int, int], values: Mapping[str, Any]) -> Values:
+    """Set the student's size, and fit the other sizes to the aspect ratio of frames (H, W)."""
     crop = map(min, fitted_size(shape, values["training"]["crop"]), size)
     towns = fitted_size(shape, tuple(values["towns"]["size"]))
     return {"size": size, "towns": {"size": towns}, "training": {"crop": [*crop]}}

@@ -1,7 +1,7 @@
-"""Choose the sizes of a student whose encoder learns, by how wide things are and by how many pixels the frames have."""
+"""Choose the sizes of a student on a transformer, by how wide things are and by how many pixels the frames have."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 import numpy as np
@@ -29,8 +29,7 @@ def plan_scale(
         return finest
     side, thinnest = math.sqrt(math.prod(largest)), int(widths.argmin())
     needed, held = THINNEST / (widths[thinnest] * side), ENLARGED * math.sqrt(math.prod(shape)) / side
-    factor = float(np.clip(min(needed, held), math.sqrt(SMALLEST), 1.0))
-    height, width = (16 * max(1, round(factor * each / 16)) for each in largest)
+    factor, (height, width) = _shrunk(largest, min(needed, held))
     reason = (
         f"the encoder reads {width} by {height} pixels: the frames have {shape[1]} by {shape[0]}, and the source's "
         f"thinnest class, {classes[thinnest]}, is then about {widths[thinnest] * factor * side:.0f} pixels wide"
@@ -41,6 +40,28 @@ def plan_scale(
     shrink = max(1.0, round(math.sqrt(math.prod(finest.size) / (height * width)), 2))
     reason += f"; for thin things, the detail branch reads {finest.size[1]} by {finest.size[0]}"
     return InputPlan(finest.size, shrink, [reason, *finest.sentences])
+
+
+def plan_without_labels(shapes: Iterable[Size], largest: Size) -> InputPlan:
+    """Plan for things of unknown width: enlarge the median of the frames' `shapes`, and shrink none of them more."""
+    ordered = sorted({*shapes}, key=lambda shape: (math.prod(shape), shape))
+    median, most = ordered[len(ordered) // 2], ordered[-1]
+    pixels = max(ENLARGED**2 * math.prod(median), math.prod(most))
+    factor, size = _shrunk(largest, math.sqrt(pixels / math.prod(largest)))
+    if factor == 1:
+        return InputPlan(largest, 1.0)
+    reason = (
+        f"the student reads {size[1]} by {size[0]} pixels, because the frames have at most {most[1]} by {most[0]}; "
+        "--size changes that"
+    )
+    return InputPlan(size, 1.0, [reason])
+
+
+def _shrunk(largest: Size, factor: float) -> tuple[float, Size]:
+    """Limit a factor of the sides, and return it with the size in whole patches."""
+    factor = float(np.clip(factor, math.sqrt(SMALLEST), 1.0))
+    height, width = (16 * max(1, round(factor * each / 16)) for each in largest)
+    return factor, (height, width)
 
 
 def class_widths(labels: Sequence[NDArray[np.uint8]], classes: int) -> NDArray[np.float64]:

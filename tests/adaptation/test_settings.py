@@ -20,9 +20,9 @@ from crossfade.teachers.foundation_options import FoundationOptions
 pytestmark = pytest.mark.slow
 
 
-def settings(model=None, student=None, classes=None, size=None, **options):
+def settings(model=None, student=None, classes=None, size=None, shape=(480, 640), **options):
     start = Start.of(model, {"classes": classes, "size": size}, student, None)
-    return resolve(Given(["drive.mp4"], start, start.given.size if start.given else (480, 640), **options))
+    return resolve(Given(["drive.mp4"], start, start.given.size if start.given else shape, **options))
 
 
 @pytest.mark.parametrize(
@@ -125,6 +125,13 @@ def test_a_large_size_holds_for_the_stored_frames_and_the_teacher_follows_or_say
     config = settings(classes=["reef", "fish"], size=size)
     assert (config.footage.height, config.teacher.size) == (size[0], read)
     assert any("the teacher reads frames at" in note for note in size_notes(config, size)) == is_said
+
+
+def test_from_names_the_student_reads_small_frames_with_fewer_pixels_than_its_teacher_unless_a_size_is_given():
+    planned, given = (settings(classes=["reef", "fish"], shape=(240, 320), size=size) for size in (None, (480, 640)))
+    assert (planned.size, planned.teacher.size) == ((352, 480), (480, 640))
+    assert "480 by 352 pixels, because the frames have at most 320 by 240" in planned.reasons[0]
+    assert (given.size, given.reasons) == ((480, 640), ())
 
 
 def test_upright_frames_among_wide_ones_are_stored_at_the_size_that_is_read():

@@ -1,9 +1,9 @@
-"""The sizes of a student whose encoder learns."""
+"""The sizes of a student on a transformer."""
 
 import numpy as np
 import pytest
 
-from crossfade.data.scale_plan import class_widths, plan_scale
+from crossfade.data.scale_plan import class_widths, plan_scale, plan_without_labels
 
 CLASSES, LARGEST = ("ground", "thing", "absent"), (480, 640)
 
@@ -35,3 +35,19 @@ def test_the_detail_branch_keeps_its_pixels_for_a_line():
 
 def test_a_given_size_holds():
     assert plan_scale(labels(200, 200), CLASSES, LARGEST, LARGEST, (960, 1280)).size == (960, 1280)
+
+
+@pytest.mark.parametrize(
+    ("shapes", "size"),
+    [
+        ([(192, 256)], (288, 384)),
+        ([(48, 64)], (272, 368)),
+        ([(48, 64), (192, 256), (240, 320)], (288, 384)),
+        ([(48, 64), (192, 256), (384, 512)], (384, 512)),
+        ([(48, 64), (192, 256), (1080, 1920)], LARGEST),
+        ([(360, 480)], LARGEST),
+    ],
+)
+def test_without_labels_only_small_frames_get_a_smaller_size_and_a_reason(shapes, size):
+    plan = plan_without_labels(shapes, LARGEST)
+    assert (plan.size, bool(plan.sentences)) == (size, size != LARGEST)
