@@ -11,6 +11,9 @@ from crossfade.data.clip import IGNORE
 
 Denominator = Literal["valid", "all"]
 
+VECTOR = 16
+"""The floats in the widest register of a CPU. A softmax over fewer neighboring values than that is not vectorized."""
+
 
 def cross_entropy(
     logits: Tensor,
@@ -29,10 +32,12 @@ def cross_entropy(
             (DACS, and mmseg 0.x: DTERN, TMANet).
         align_corners: How logits are upsampled.
     """
+    by_planes = logits.is_cpu and logits.shape[1] < VECTOR  # so that the softmax is vectorized across pixels
+    logits = logits.contiguous() if by_planes else logits
     if logits.shape[-2:] != labels.shape[-2:]:
         logits = F.interpolate(logits, labels.shape[-2:], mode="bilinear", align_corners=align_corners)
-    pixels = logits.float().permute(0, 2, 3, 1).flatten(0, 2)  # flattened, which is faster on a CPU
-    losses = F.cross_entropy(pixels, labels.flatten(), ignore_index=IGNORE, reduction="none").view(labels.shape)
+    scores, ids = (logits, labels) if by_planes else (logits.permute(0, 2, 3, 1).flatten(0, 2), labels.flatten())
+    losses = F.cross_entropy(scores.float(), ids, ignore_index=IGNORE, reduction="none").view(labels.shape)
     if weights is not None:
         losses = losses * weights
     count = (labels != IGNORE).sum().clamp_min(1) if denominator == "valid" else labels.numel()

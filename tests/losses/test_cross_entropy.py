@@ -1,9 +1,10 @@
 """Cross-entropy with ignored pixels, weights and denominators."""
 
+import pytest
 import torch
 import torch.nn.functional as F
 
-from crossfade.losses.cross_entropy import cross_entropy
+from crossfade.losses.cross_entropy import VECTOR, cross_entropy
 
 
 def test_all_ignored_is_zero_with_a_gradient():
@@ -14,8 +15,9 @@ def test_all_ignored_is_zero_with_a_gradient():
     assert float(logits.grad.abs().sum()) == 0.0
 
 
-def test_denominators_and_weights():
-    logits, labels = torch.randn(2, 3, 4, 4), torch.randint(0, 3, (2, 4, 4))
+@pytest.mark.parametrize("classes", [3, VECTOR])
+def test_denominators_and_weights(classes):
+    logits, labels = torch.randn(2, classes, 4, 4), torch.randint(0, classes, (2, 4, 4))
     labels[0] = 255
     expected = F.cross_entropy(logits, labels, ignore_index=255)
     torch.testing.assert_close(cross_entropy(logits, labels), expected)
