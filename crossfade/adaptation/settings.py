@@ -102,7 +102,7 @@ def resolve(given: Given) -> AdaptConfig:
     if "street_with_names" in names:  # the teacher renders the towns that are otherwise the source
         values["teacher"]["towns"] = values["teacher"]["source_frames"]
     values = merged(values, _for_model(given, values))
-    plan = _input_plan(given, fitted_size(given.shape, values["size"]))
+    plan = _input_plan(given, usual := fitted_size(given.shape, values["size"]))
     values = merged(values, _for_shape(given.shape, plan.size, values))
     values = merged(values, _for_size(given, values))
 
@@ -133,7 +133,10 @@ def resolve(given: Given) -> AdaptConfig:
         config = config.with_steps(given.steps or (min(steps, USEFUL_STEPS) if start.is_frozen else steps))
     else:
         config = fitted_to_source(config.with_steps(max(1, round(config.steps * factor))), given, recipe.size)
-    return replace(config, distilled=_distilled(config, given, values[DISTILLED], factor)) if given.distill else config
+    if not given.distill:
+        return config
+    size = usual if given.detail is None else config.size  # a small network needs small frames enlarged
+    return replace(config, distilled=_distilled(config, given, values[DISTILLED], size, factor))
 
 
 def _one_training(given: Given, values: Mapping[str, Any]) -> Values:
@@ -144,11 +147,11 @@ def _one_training(given: Given, values: Mapping[str, Any]) -> Values:
     return {"method": STCLConfig(**values["stcl"]), "training": training}
 
 
-def _distilled(config: AdaptConfig, given: Given, recipe: Values, factor: float) -> Continued:
-    """Fit the recipe of the small network to the student's size, and to a training that is `factor` times as long."""
+def _distilled(config: AdaptConfig, given: Given, recipe: Values, size: tuple[int, int], factor: float) -> Continued:
+    """Fit the recipe of the small network to a student's `size`, and to a training that is `factor` times as long."""
     recipe = copy.deepcopy(recipe)
     offline, training = recipe["method"]["distillation"]["teacher"]["offline"], recipe["training"]
-    height, width = (32 * max(2, round(DISTILLED_SCALE * side / 32)) for side in config.size)
+    height, width = (32 * max(2, round(DISTILLED_SCALE * side / 32)) for side in size)
     if 0 < (share := config.footage.expected_frames(given.opened) / offline["frames"]) < 1:
         # Many passes over few frames harm the network in other scenes; the preset's own steps suit a short clip.
         training["steps"] = max(preset("recipes", DISTILLED)["training"]["steps"], share * training["steps"])

@@ -128,8 +128,9 @@ def test_a_large_size_holds_for_the_stored_frames_and_the_teacher_follows_or_say
 
 
 def test_from_names_the_student_reads_small_frames_with_fewer_pixels_than_its_teacher_unless_a_size_is_given():
-    planned, given = (settings(classes=["reef", "fish"], shape=(240, 320), size=size) for size in (None, (480, 640)))
-    assert (planned.size, planned.teacher.size) == ((352, 480), (480, 640))
+    options = {"classes": ["reef", "fish"], "shape": (240, 320), "distill": True}
+    planned, given = (settings(size=size, **options) for size in (None, (480, 640)))
+    assert (planned.size, planned.teacher.size, planned.distilled.size) == ((352, 480), (480, 640), (320, 416))
     assert "480 by 352 pixels, because the frames have at most 320 by 240" in planned.reasons[0]
     assert (given.size, given.reasons) == ((480, 640), ())
 
