@@ -60,7 +60,8 @@ class Tradeoff:
         said = [
             f"In PyTorch on this machine, the distilled model segments {self.speeds[1]:.1f} frames a second, and the "
             f"adapted one {self.speeds[0]:.1f}.",
-            f"The IoU between their masks on {self.frames} of the held-out frames is: {listed}.",
+            f"The IoU between their masks on {self.frames} of the held-out frames is: {listed}. In new scenes, it can "
+            "be far lower.",
         ]
         if lost := [name for name, iou in known.items() if iou < MIN_AGREEMENT]:
             said.append(

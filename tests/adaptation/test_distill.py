@@ -140,6 +140,6 @@ def test_adding_it_keeps_the_options_of_a_result_that_was_made_from_videos_alone
 def test_a_lost_class_and_one_that_was_not_compared_are_named():
     speeds, ious, lost, absent = Tradeoff(8, {"water": 0.9, "fish": 0.2, "diver": None}, (5.0, 40.0)).sentences()
     assert "distilled model segments 40.0 frames a second, and the adapted one 5.0" in speeds
-    assert ious.endswith("water 90%, fish 20%.")
+    assert ious.endswith("water 90%, fish 20%. In new scenes, it can be far lower.")
     assert lost.startswith("The distilled model loses fish:")
     assert absent.endswith(": diver.")
