@@ -101,8 +101,9 @@ def resolve(given: Given) -> AdaptConfig:
     values["teacher"].pop(KEY, None)
     if "street_with_names" in names:  # the teacher renders the towns that are otherwise the source
         values["teacher"]["towns"] = values["teacher"]["source_frames"]
+    usual = fitted_size(given.shape, values["size"])
     values = merged(values, _for_model(given, values))
-    plan = _input_plan(given, usual := fitted_size(given.shape, values["size"]))
+    plan = _input_plan(given, fitted_size(given.shape, values["size"]))
     values = merged(values, _for_shape(given.shape, plan.size, values))
     values = merged(values, _for_size(given, values))
 
@@ -135,7 +136,9 @@ def resolve(given: Given) -> AdaptConfig:
         config = fitted_to_source(config.with_steps(max(1, round(config.steps * factor))), given, recipe.size)
     if not given.distill:
         return config
-    size = usual if given.detail is None else config.size  # a small network needs small frames enlarged
+    size = config.size
+    if start.is_frozen and given.detail is None and not start.is_sized:  # a small network needs small frames enlarged
+        size = max(size, usual, key=math.prod)
     return replace(config, distilled=_distilled(config, given, values[DISTILLED], size, factor))
 
 

@@ -135,6 +135,13 @@ def test_from_names_the_student_reads_small_frames_with_fewer_pixels_than_its_te
     assert (given.size, given.reasons) == ((480, 640), ())
 
 
+def test_an_earlier_student_of_small_frames_is_distilled_at_the_same_size_as_a_new_one():
+    frozen = VideoNetworkConfig(frame=FrameModelConfig(kind="frozen_vit", encoder="test_vit", pretrained=False))
+    earlier = replace(cf.load_model("tiny-random"), network=build_video_network(frozen, 11), size=(352, 480))
+    config = settings(earlier, distill=True, opened=[SimpleNamespace(count=9, rate=1.0)])
+    assert (config.size, config.distilled.size) == ((352, 480), (320, 416))
+
+
 def test_upright_frames_among_wide_ones_are_stored_at_the_size_that_is_read():
     heights = [settings(other_shapes=[shape]).footage.height for shape in ((1080, 1920), (1920, 1080))]
     assert heights == [480, 736]
