@@ -84,6 +84,8 @@ VARIANTS = {
     "distilled_affinities": Variant(steps=1 / 12, recipe={"method": PLAIN | {"distillation": SOFT | {"pair": 1.0}}}),
     "distilled_lite0": Variant(network={"encoder": "tf_efficientnet_lite0"}),
     "distilled_v3": Variant(network={"encoder": "mobilenetv3_small_100"}),
+    "distilled_v3_large": Variant(network={"encoder": "mobilenetv3_large_100"}),
+    "distilled_full_rate": Variant(recipe={"training": {"optimizer": {"encoder_multiplier": 1.0}}}),
     "distilled_plain": Variant(recipe={"method": PLAIN}),
     "distilled_varied": Variant(recipe=VARIED),
     "distilled_varied_pasted": Variant(pasted=True, recipe=VARIED),

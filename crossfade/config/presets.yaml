@@ -225,11 +225,13 @@ adapt:
   distilled_source:    # the user's source shows more scenes than a little footage does; it doubles the time of a step
     distilled: {method: {source_weight: 0.5}}
   distilled_objects:   # there is no source, so a few scenes are all that the small network would know as background
-    distilled: {method: {shapes: 0.6, start_share: 0.25}}
+    distilled:
+      method: {shapes: 0.6, start_share: 0.25}
+      training: {optimizer: {encoder_multiplier: 0.2}}   # any faster, it forgets what else an object can look like
   distilled_street:    # the small network starts from street-lite0, so it is only fine-tuned
     distilled:
       method: {batch_norm: {statistics: source, student: fixed}}
-      training: {optimizer: {head_multiplier: 3.0, frozen_stride: 8}}
+      training: {optimizer: {encoder_multiplier: 1.0, head_multiplier: 3.0, frozen_stride: 8}}
   gpu:
     footage: {clips: 600}
     towns: {splits: {train: {videos: 400}}}

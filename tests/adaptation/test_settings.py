@@ -75,6 +75,15 @@ def test_without_a_source_a_distilled_model_gets_other_backgrounds(other, is_var
     assert (method.shapes > 0, method.start_share > 0) == (is_varied, is_varied)
 
 
+@pytest.mark.parametrize(
+    ("classes", "is_slower"),
+    [(["background", "fish"], True), (["reef", "fish"], False), (["background", "person", "car"], False)],
+)
+def test_a_distilled_encoder_learns_objects_slowly_unless_it_starts_from_the_street_model(classes, is_slower):
+    distilled = settings(classes=classes, distill=True, opened=[SimpleNamespace(count=9, rate=1.0)]).distilled
+    assert (distilled.training["optimizer"]["encoder_multiplier"] < 1) == is_slower
+
+
 def test_hours_bring_a_frozen_head_more_frames_but_not_more_passes_over_its_patches():
     hour, four = (settings(classes=["reef", "fish"], budget="gpu", minutes=minutes) for minutes in (60, 240))
     assert hour.steps == four.steps < 10_000
