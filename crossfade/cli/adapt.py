@@ -117,7 +117,7 @@ def print_result(result: "Adapted") -> None:
         print(sentence)
     print(result.summary)
     if result.tradeoff is not None:
-        print(*result.tradeoff.sentences(), "In scenes unlike your footage, it can be far worse.", sep="\n")
+        print(*result.tradeoff.sentences(), sep="\n")
     print(f"model:         {result.model}")
     if result.distilled is not None:
         print(f"the fast one:  {result.distilled}")
