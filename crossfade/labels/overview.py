@@ -169,7 +169,7 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
         for color, k in colors.items()
         if k != IGNORE and color in mapping and plain(color) not in space.names
     ]
-    said.append(f"classes in {counted(len(examples), 'label')}: {', '.join(entries)}{more}")
+    said.append(f"classes in {counted(len(examples), 'checked label')}: {', '.join(entries)}{more}")
     bare = share_without_class(examples, reader, space)
     if bare > MAX_UNANNOTATED_SHARE and (reader.frame_tables.files or not has_background):
         entry = "background = unlabelled" if reader.frame_tables.files else "background"

@@ -42,7 +42,7 @@ def test_an_export_of_people_gets_a_background(tmp_path, capsys):
     start = Start.of(None, {}, None, root, has_source=True)
     assert start.space.classes == ("background", "person")
     check_labels(resolve(Given(["a.mp4"], start, (48, 64), source=root)), None, tmp_path / "sheet.png")
-    assert "classes in 1 label: person (1" in capsys.readouterr().out
+    assert "classes in 1 checked label: person (1" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("classes, expected", [(("road", "car", "sky"), STREET), (("belt", "wire", "nut"),) * 2])

@@ -156,7 +156,7 @@ def test_what_is_left_out_is_counted(space):
         "left out 2 labels, first d/labels/2_drivable_id.png: no frame has its name",
         "left out 4 files, first d/ego/0.png: it consists of a few flat colors, like a label",
         "left out 4 files, first d/depth/0.png: by its name, it is neither a photo nor a label",
-        "classes in 2 labels: 1 = road (65%), 3 = car (7%), 11 = sky (28%)",
+        "classes in 2 checked labels: 1 = road (65%), 3 = car (7%), 11 = sky (28%)",
     ]
 
 
