@@ -263,7 +263,7 @@ def sheet_rows(title: str, examples: Sequence[Example], reader: LabelReader | No
     if reader is not None:
         labels = [visualization.fit(classes_of(e, reader, space), PREVIEW_HEIGHT, nearest=True) for e in shown]
         painted = [visualization.overlay(*both, space.overlay_colors, 0.6) for both in zip(images, labels, strict=True)]
-        rows.append(visualization.strip(painted, ["with its label; ignored pixels have no color"] * len(shown)))
+        rows.append(visualization.strip(painted, ["label (no color: ignored)"] * len(shown)))
         present = sorted({k for label in labels for k in np.unique(label).tolist()} - {IGNORE})
         names = [drawn_name(space.classes[k], int(k)) for k in present]
         rows += visualization.legend(names, space.overlay_colors[present], rows[0].shape[1])
