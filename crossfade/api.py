@@ -521,7 +521,7 @@ def adapt(
         >>> adapted = adapt(module, "drive.mp4", out="adapted", **given)  # doctest: +ELLIPSIS
         footage: read 24 frames of 1 video, found 6 clips (24 frames), kept 6 of them (1 for validation)
         ...
-        check the teacher on adapted/teacher_preview.jpg
+        check the pseudo-labels on adapted/teacher_preview.jpg
         >>> module.load_state_dict(adapted.model.state_dict())
         <All keys matched successfully>
     """

@@ -141,7 +141,7 @@ def show_teacher(labels: PseudoLabels, out: Path) -> None:
     if (labels.folder / PREVIEW).is_file():  # pseudo-labels of an earlier version have none
         with atomic_path(out / PREVIEW) as copy:
             shutil.copyfile(labels.folder / PREVIEW, copy)
-        print(*class_lines(labels.summary), f"check the teacher on {out / PREVIEW}", sep="\n", flush=True)
+        print(*class_lines(labels.summary), f"check the pseudo-labels on {out / PREVIEW}", sep="\n", flush=True)
 
 
 def describe_teacher(summary: Mapping[str, Any], config: AdaptConfig, has_source_model: bool = True) -> str:

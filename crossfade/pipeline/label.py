@@ -70,7 +70,7 @@ def label(
         if runtime.track:
             _log(labeling, folder, summary)
         if shown:
-            print(*class_lines(summary), f"check the teacher on {folder / PREVIEW}", sep="\n", flush=True)
+            print(*class_lines(summary), f"check the pseudo-labels on {folder / PREVIEW}", sep="\n", flush=True)
 
     with processes.main_process_first():  # the other processes reuse its result
         make_once(folder, inputs, write)
