@@ -227,7 +227,7 @@ adapt:
   distilled_objects:   # there is no source, so a few scenes are all that the small network would know as background
     distilled:
       method: {shapes: 0.6, start_share: 0.25}
-      training: {optimizer: {encoder_multiplier: 0.2}}   # any faster, it forgets what else an object can look like
+      training: {optimizer: {encoder_multiplier: 0.2}}   # at the full rate, it forgets what else objects look like
   distilled_street:    # the small network starts from street-lite0, so it is only fine-tuned
     distilled:
       method: {batch_norm: {statistics: source, student: fixed}}
