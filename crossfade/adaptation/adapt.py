@@ -256,12 +256,14 @@ def adapt_footage(
         before = start.model and replace(start.model, size=fitted_size(shape, start.model.size))
         after = as_adapted(trained, start, paths, pseudo_labels, work)
         before = as_pretrained(after, work) if is_pretrained else before
+        unseen = work.try_distilling(paths)
         small = work.distill()
 
         forecast.announce("compare")
         tradeoff = None
         if small is not None:
             tradeoff = Tradeoff.of(after, small, work.pair.evaluation, opened[paths[0]], runtime.device)
+            tradeoff = replace(tradeoff, unseen=unseen)
         findings, changes, predictions = compare(before, after, judging, paths, work, answered)
         title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
         footage = read_json(target.manifest.root / SELECTION)["sentences"] + located.sentences

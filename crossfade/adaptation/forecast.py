@@ -13,6 +13,7 @@ from typing import Self
 
 from crossfade.adaptation.params import NETWORK, PAIR, TEACHER
 from crossfade.adaptation.steps import Work
+from crossfade.adaptation.unseen import SHARE_OF_STEPS
 from crossfade.config.students import MEMORY_RECIPE
 from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.street.dataset import StreetConfig
@@ -54,6 +55,7 @@ class Forecast:
         towns = config.source.splits["train"].videos if isinstance(config.source, StreetConfig) else 0
         fit, has_memory = times.adapt(config.recipe), config.memory is not None
         fit = fit if config.pretraining else min(fit, 60 * minutes)
+        trial = SHARE_OF_STEPS if sum(video.count != 1 for video in videos) > 1 else 0.0
         seconds = {
             "download": decoding + towns * SECONDS_PER_TOWN / max(work.workers, 1),
             "teach": times.teach(TEACHER),
@@ -61,7 +63,7 @@ class Forecast:
             "label": times.label(TEACHER, NETWORK),
             "adapt": fit + (times.adapt(MEMORY_RECIPE) if has_memory else 0.0),
             FINE_TUNING: config.fine_tuning * fit if config.footage.labels_apart else None,
-            "distill": times.adapt(config.distilled.name) if config.distilled else None,
+            "distill": (1 + trial) * times.adapt(config.distilled.name) if config.distilled else None,
             "compare": times.predict(MEMORY_RECIPE if has_memory else config.recipe, PASSES_TO_COMPARE),
         }
         return cls({step: each for step, each in seconds.items() if each is not None})

@@ -9,17 +9,19 @@ from typing import Any, final
 
 from crossfade.adaptation.config import AdaptConfig, updated
 from crossfade.adaptation.footage import FOOTAGE, record_paths
-from crossfade.adaptation.layout import ResultWorkspace
+from crossfade.adaptation.layout import TRIAL, ResultWorkspace
 from crossfade.adaptation.params import NETWORK, PAIR, SOURCE, START, TEACHER, write_params
+from crossfade.adaptation.unseen import filmed, try_without_videos
 from crossfade.adaptation.without_checksums import data_set_seems_whole
 from crossfade.config.schema import Params
-from crossfade.config.students import DISTILLED, MEMORY_RECIPE
+from crossfade.config.students import DISTILLED, MEMORY_RECIPE, SMALL_NETWORK
 from crossfade.data.dataset import STRETCHED, Domain, stretch
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
 from crossfade.data.video.identity import content_id
 from crossfade.datasets import data_set_spec, input_states, prepare_data_set
 from crossfade.errors import UserError
+from crossfade.evaluation.tradeoff import Unseen
 from crossfade.io.files import read_json, read_note, remove_leftovers, write_json
 from crossfade.io.readable import discard_unreadable
 from crossfade.io.steps import make_once
@@ -141,6 +143,22 @@ class Work:
             _log.warning("%s; the student runs DINOv2 on every frame", read_json(memory / LEFT_OUT)["reason"])
         return replace(load_model(folder), folder=folder)
 
+    def try_distilling(self, videos: Sequence[Path]) -> Unseen | None:
+        """Estimate the small network's agreement on new videos; before `distill`, which deletes the student's masks."""
+        if self.config.distilled is None or len(filmed(self.pair.target)) < 2:
+            return None
+        self._run_until(("pretrain", SMALL_NETWORK))
+        run, note = Run.adaptation(self.pair, self.params, DISTILLED, self.seed), self.place.root / TRIAL
+
+        def train_and_compare() -> None:
+            self.runtime.announce("distill")
+            left_out, agreement = try_without_videos(run, self.runtime)
+            write_json(note, {"videos": left_out, "agreement": agreement})
+
+        make_once(note.parent, run.facts(), train_and_compare)
+        found = read_json(note)
+        return Unseen([videos[k].name for k in found["videos"]], found["agreement"]) if found["videos"] else None
+
     def distill(self) -> Model | None:
         """Train the small network on the student's masks, if the settings ask for that."""
         if self.config.distilled is None:
@@ -177,11 +195,13 @@ class Work:
 
     def _run_until(self, last: Stage, **options: Any) -> Path:
         """Run a stage with some options, after those before it that have not run yet, and return its folder."""
-        stages = train.stages_of(self.place, self.params, last[1] if last[0] == "adapt" else self.config.recipe)
+        is_distilling = last[1] in (SMALL_NETWORK, DISTILLED)
+        recipe = DISTILLED if is_distilling else last[1] if last[0] == "adapt" else self.config.recipe
+        stages = train.stages_of(self.place, self.params, recipe)
         for stage in [*(each for each in stages[: stages.index(last)] if each not in self._folders), last]:
             is_copy = stage[0] == "pretrain" and (stage[1] != NETWORK or self.config.pretraining is None)
             runtime = replace(self.runtime, track=self.runtime.track and not is_copy)
-            if last == ("adapt", DISTILLED):  # its two stages are one step for the user
+            if is_distilling:  # its two stages are one step for the user
                 runtime = replace(runtime, announce=lambda _: self.runtime.announce("distill"))
             own = options if stage == last else {}
             self._folders[stage] = train.run_stage(self.place, self.params, PAIR, stage, self.seed, runtime, **own)

@@ -2,9 +2,9 @@
 
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import islice
-from typing import Self
+from typing import NamedTuple, Self
 
 import numpy as np
 import torch
@@ -22,6 +22,16 @@ TIMED_FRAMES = 24
 MIN_AGREEMENT = 0.5
 """A class with less counts as lost."""
 
+Agreement = Mapping[str, float | None]
+"""Class → the IoU of two models' masks, in [0, 1]; None if it was not compared."""
+
+
+class Unseen(NamedTuple):
+    """The agreement with the large model on some videos, of a small one that was trained briefly without them."""
+
+    videos: Sequence[str]
+    agreement: Agreement
+
 
 @dataclass(frozen=True)
 class Tradeoff:
@@ -31,11 +41,13 @@ class Tradeoff:
         frames: the number of held-out frames that they were compared on.
         agreement: class → the IoU of their masks, in [0, 1]; None if the large model hardly finds it there.
         speeds: the frames a second of the large and of the small model, without reading and writing files.
+        unseen: an estimate for new videos, if the footage has several.
     """
 
     frames: int
-    agreement: Mapping[str, float | None]
+    agreement: Agreement
     speeds: tuple[float, float]
+    unseen: Unseen | None = field(default=None, repr=False)
 
     @classmethod
     def of(cls, large: Model, small: Model, held_out: Domain, video: Iterable[np.ndarray], device: str | None) -> Self:
@@ -43,25 +55,18 @@ class Tradeoff:
         places = [(clip, k) for clip in held_out.videos for k in range(len(clip.frames))]
         places = spread_evenly(places, COMPARED_FRAMES)
         found, wanted = segment_places([small, large.without_memory()], held_out, places, device)
-        matrix = ConfusionMatrix(len(large.classes))
-        matrix.update(torch.from_numpy(found), torch.from_numpy(wanted))
-        # A few stray pixels, which the small model is right to leave out, are not a lost class.
-        agreement = {
-            name: iou if (wanted == k).mean((1, 2)).max() >= MIN_CLASS_SHARE else None
-            for k, (name, iou) in enumerate(zip(large.classes, matrix.iou().tolist(), strict=True))
-        }
+        agreement = agreement_of(found, wanted, large.classes)
         frames = [resize_frame(each, fitted_size(each.shape[:2], large.size)) for each in islice(video, TIMED_FRAMES)]
         return cls(len(places), agreement, (_speed(large, frames, device), _speed(small, frames, device)))
 
     def sentences(self) -> list[str]:
         """Give both speeds and each class's agreement, and name the classes that are lost or were not compared."""
         known = {name: iou for name, iou in self.agreement.items() if iou is not None}
-        listed = ", ".join(f"{name} {iou:.0%}" for name, iou in known.items())
         said = [
             f"In PyTorch on this machine, the distilled model segments {self.speeds[1]:.1f} frames a second, and the "
             f"adapted one {self.speeds[0]:.1f}.",
-            f"The IoU between their masks on {self.frames} of the held-out frames is: {listed}. In new scenes, it can "
-            "be far lower.",
+            f"The IoU between their masks on {self.frames} of the held-out frames is: {_listed(known)}. "
+            + self._in_new_scenes(),
         ]
         if lost := [name for name, iou in known.items() if iou < MIN_AGREEMENT]:
             said.append(
@@ -71,6 +76,28 @@ class Tradeoff:
         if absent := [name for name in self.agreement if name not in known]:
             said.append(f"Not compared, because the adapted model hardly finds them there: {', '.join(absent)}.")
         return said
+
+    def _in_new_scenes(self) -> str:
+        if self.unseen is None or not (listed := _listed(self.unseen.agreement)):
+            return "In new scenes, it can be far lower."
+        first, *others = self.unseen.videos
+        videos = first + (f" and {len(others)} more" if others else "")
+        return f"On {videos}, which a shorter trial was trained without, it is: {listed}."
+
+
+def agreement_of(found: np.ndarray, wanted: np.ndarray, classes: Sequence[str]) -> Agreement:
+    """Compare class ids (N, H, W), for the classes that `wanted` shows."""
+    matrix = ConfusionMatrix(len(classes))
+    matrix.update(torch.from_numpy(found), torch.from_numpy(wanted))
+    # A few stray pixels, which the small model is right to leave out, are not a lost class.
+    return {
+        name: iou if (wanted == k).mean((1, 2)).max() >= MIN_CLASS_SHARE else None
+        for k, (name, iou) in enumerate(zip(classes, matrix.iou().tolist(), strict=True))
+    }
+
+
+def _listed(agreement: Agreement) -> str:
+    return ", ".join(f"{name} {iou:.0%}" for name, iou in agreement.items() if iou is not None)
 
 
 def _speed(model: Model, frames: Sequence[np.ndarray], device: str | None) -> float:

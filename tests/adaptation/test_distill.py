@@ -1,5 +1,7 @@
 """`--distill`: a small network learns the adapted model's masks, in a result and in a project."""
 
+import re
+import shutil
 from pathlib import Path
 
 import pytest
@@ -8,6 +10,7 @@ from helpers.toy_lines import draw_lines, write_source
 
 import crossfade as cf
 from crossfade.adaptation.arguments import record_arguments, with_recorded
+from crossfade.adaptation.footage import video_number
 from crossfade.cli.main import main
 from crossfade.config.presets import read_presets
 from crossfade.config.schema import read_params
@@ -24,6 +27,7 @@ from crossfade.report import read_results
 from crossfade.report.speed_figure import speed_caption
 from crossfade.teachers.select import labeled_frames
 from crossfade.training.config import Runtime
+from crossfade.training.trainer import Trainer
 
 pytestmark = pytest.mark.slow
 
@@ -65,6 +69,29 @@ def test_a_finished_result_gets_a_small_model_which_follows_new_footage_until_it
     assert weights(SMALL) != first
     adapt("week2.mp4", "--no-distill")
     assert not Path(SMALL).exists()
+
+
+@pytest.mark.parametrize("given", [NAMES, ("--source", "sim", "--steps", "2")], ids=["names", "source"])
+def test_a_trial_leaves_out_the_last_video_once_and_does_not_change_the_small_model(given, monkeypatch, capsys):
+    write_source(Path("sim"), (72, 96))
+    Path("sim/classes.txt").write_text("background\nwire\n")
+    videos, fit = [], Trainer.fit
+
+    def recorded(trainer, method, pair, *more):
+        if method.config.name == "etc":
+            videos.append({video_number(clip) for clip in pair.target.videos})
+        return fit(trainer, method, pair, *more)
+
+    monkeypatch.setattr(Trainer, "fit", recorded)
+    for _ in range(2):
+        adapt("week1.mp4", "week2.mp4", *given, "--distill")
+        for said in (capsys.readouterr().out, Path("mine/index.html").read_text()):
+            assert re.search(r"On week2.mp4, which a shorter trial was trained without, it is: \w+ \d+%", said)
+    assert videos == [{0}, {0, 1}]
+    first = weights(SMALL)
+    shutil.rmtree("mine/.work/distilled")
+    adapt("week1.mp4", "week2.mp4", "--distill")
+    assert (videos[2:], weights(SMALL)) == ([{0, 1}], first)
 
 
 def test_a_project_from_the_result_trains_the_same_small_model_at_its_own_size(monkeypatch):
