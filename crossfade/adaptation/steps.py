@@ -157,7 +157,7 @@ class Work:
 
         make_once(note.parent, run.facts(), train_and_compare)
         found = read_json(note)
-        return Unseen([videos[k].name for k in found["videos"]], found["agreement"]) if found["videos"] else None
+        return Unseen([videos[k].name for k in found["videos"]], found["agreement"]) if found["agreement"] else None
 
     def distill(self) -> Model | None:
         """Train the small network on the student's masks, if the settings ask for that."""

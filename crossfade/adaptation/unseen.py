@@ -14,8 +14,9 @@ from crossfade.adaptation.footage import video_number
 from crossfade.data.dataset import Domain
 from crossfade.data.spacing import spread_evenly
 from crossfade.evaluation.changes import MIN_CLASS_SHARE
-from crossfade.evaluation.tradeoff import Agreement, agreement_of
+from crossfade.evaluation.tradeoff import agreement_of
 from crossfade.inference.together import segment_places
+from crossfade.models.checkpoint_io import Model
 from crossfade.pipeline.run import Run
 from crossfade.pipeline.train import method_and_domains
 from crossfade.teachers.select import labeled_frames
@@ -27,7 +28,7 @@ SHARE_OF_STEPS, SHARE_OF_VIDEOS = 0.25, 0.25
 """What the trial has of the full training's steps, and what it lacks of its videos. The later steps fit the known
 scenes better, and hardly change the agreement in others."""
 FRAMES = 24
-"""The most frames that are compared."""
+"""The most frames that are compared, of the videos with and without training."""
 
 
 def filmed(footage: Domain) -> set[int]:
@@ -51,10 +52,10 @@ def videos_to_leave_out(shown: Mapping[int, Set[int]]) -> tuple[list[int], set[i
     return (chosen, classes) if len(classes := shared(chosen)) > 1 else ([], set())
 
 
-def try_without_videos(run: Run, runtime: Runtime) -> tuple[list[int], Agreement]:
-    """Train briefly without some videos; return their numbers, and the agreement with the teacher's masks of them.
+def try_without_videos(run: Run, runtime: Runtime) -> tuple[list[int], dict[str, tuple[float, float]]]:
+    """Train briefly without some videos; return their numbers, and the `agreement` of `Unseen`.
 
-    The full run reuses these masks.
+    The full run reuses the teacher's masks.
     """
     assert run.start is not None
     steps = max(1, round(SHARE_OF_STEPS * run.training.steps))
@@ -64,17 +65,27 @@ def try_without_videos(run: Run, runtime: Runtime) -> tuple[list[int], Agreement
     videos, classes = videos_to_leave_out(_classes_by_video(taught))
     if not videos:
         return [], {}
-    kept = tuple(clip for clip in taught.videos if video_number(clip) not in videos)
-    others = replace(taught, manifest=replace(taught.manifest, videos=kept))
+    others = _of_videos(taught, {*map(video_number, taught.videos)} - {*videos})
     # Labeled frames may be of the videos that are left out.
     source = domains.source.source if isinstance(domains.source, WithFewLabels) else domains.source
     trainer.fit(method, Domains(source if run.pair.source else others, others, domains.class_pixels), run.seed)
 
-    places = spread_evenly([place for place in labeled_frames(taught) if video_number(place[0]) in videos], FRAMES)
-    model = replace(run.start, network=method.deployed(), size=taught.size)
-    (found,) = segment_places([model], taught, places, runtime.device)
-    agreement = agreement_of(found, np.stack([taught.label_of(*place) for place in places]), run.pair.classes)
-    return videos, {name: agreement[name] for k, name in enumerate(run.pair.classes) if k in classes}
+    model = replace(run.start, network=method.deployed(), size=taught.size, classes=run.pair.classes)
+    known, new = (_agreement(model, each, runtime.device) for each in (others, _of_videos(taught, videos)))
+    both = {name: (known[name], new[name]) for k, name in enumerate(model.classes) if k in classes}
+    compared = {name: (one, other) for name, (one, other) in both.items() if one is not None and other is not None}
+    return videos, compared
+
+
+def _of_videos(footage: Domain, videos: Collection[int]) -> Domain:
+    clips = tuple(clip for clip in footage.videos if video_number(clip) in videos)
+    return replace(footage, manifest=replace(footage.manifest, videos=clips))
+
+
+def _agreement(model: Model, taught: Domain, device: str | None) -> dict[str, float | None]:
+    places = spread_evenly(labeled_frames(taught), FRAMES)
+    (found,) = segment_places([model], taught, places, device)
+    return agreement_of(found, np.stack([taught.label_of(*place) for place in places]), model.classes)
 
 
 def _classes_by_video(taught: Domain) -> dict[int, set[int]]:

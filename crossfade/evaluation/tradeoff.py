@@ -22,15 +22,26 @@ TIMED_FRAMES = 24
 MIN_AGREEMENT = 0.5
 """A class with less counts as lost."""
 
-Agreement = Mapping[str, float | None]
-"""Class → the IoU of two models' masks, in [0, 1]; None if it was not compared."""
-
 
 class Unseen(NamedTuple):
-    """The agreement with the large model on some videos, of a small one that was trained briefly without them."""
+    """A small model that was trained briefly without some videos.
+
+    Attributes:
+        agreement: class → the IoU with the large model's masks on frames that it has learned, and on those videos.
+    """
 
     videos: Sequence[str]
-    agreement: Agreement
+    agreement: Mapping[str, Sequence[float]]
+
+    def sentence(self) -> str:
+        """Say how far each class falls."""
+        first, *others = self.videos
+        videos = first + (f" and {len(others)} more" if others else "")
+        listed = ", ".join(f"{name} {new:.0%} ({known:.0%})" for name, (known, new) in self.agreement.items())
+        return (
+            f"To estimate the IoU in new scenes, a shorter trial was trained without {videos}. Its IoU there, and in "
+            f"parentheses on the frames that it has learned, is: {listed}."
+        )
 
 
 @dataclass(frozen=True)
@@ -45,7 +56,7 @@ class Tradeoff:
     """
 
     frames: int
-    agreement: Agreement
+    agreement: Mapping[str, float | None]
     speeds: tuple[float, float]
     unseen: Unseen | None = field(default=None, repr=False)
 
@@ -62,11 +73,12 @@ class Tradeoff:
     def sentences(self) -> list[str]:
         """Give both speeds and each class's agreement, and name the classes that are lost or were not compared."""
         known = {name: iou for name, iou in self.agreement.items() if iou is not None}
+        listed = ", ".join(f"{name} {iou:.0%}" for name, iou in known.items())
         said = [
             f"In PyTorch on this machine, the distilled model segments {self.speeds[1]:.1f} frames a second, and the "
             f"adapted one {self.speeds[0]:.1f}.",
-            f"The IoU between their masks on {self.frames} of the held-out frames is: {_listed(known)}. "
-            + self._in_new_scenes(),
+            f"The IoU between their masks on {self.frames} of the held-out frames is: {listed}. In new scenes, it can "
+            "be far lower.",
         ]
         if lost := [name for name, iou in known.items() if iou < MIN_AGREEMENT]:
             said.append(
@@ -75,18 +87,11 @@ class Tradeoff:
             )
         if absent := [name for name in self.agreement if name not in known]:
             said.append(f"Not compared, because the adapted model hardly finds them there: {', '.join(absent)}.")
-        return said
-
-    def _in_new_scenes(self) -> str:
-        if self.unseen is None or not (listed := _listed(self.unseen.agreement)):
-            return "In new scenes, it can be far lower."
-        first, *others = self.unseen.videos
-        videos = first + (f" and {len(others)} more" if others else "")
-        return f"On {videos}, which a shorter trial was trained without, it is: {listed}."
+        return said if self.unseen is None else [*said, self.unseen.sentence()]
 
 
-def agreement_of(found: np.ndarray, wanted: np.ndarray, classes: Sequence[str]) -> Agreement:
-    """Compare class ids (N, H, W), for the classes that `wanted` shows."""
+def agreement_of(found: np.ndarray, wanted: np.ndarray, classes: Sequence[str]) -> dict[str, float | None]:
+    """Return each class's IoU between class ids (N, H, W); None for one that `wanted` hardly shows."""
     matrix = ConfusionMatrix(len(classes))
     matrix.update(torch.from_numpy(found), torch.from_numpy(wanted))
     # A few stray pixels, which the small model is right to leave out, are not a lost class.
@@ -94,10 +99,6 @@ def agreement_of(found: np.ndarray, wanted: np.ndarray, classes: Sequence[str]) 
         name: iou if (wanted == k).mean((1, 2)).max() >= MIN_CLASS_SHARE else None
         for k, (name, iou) in enumerate(zip(classes, matrix.iou().tolist(), strict=True))
     }
-
-
-def _listed(agreement: Agreement) -> str:
-    return ", ".join(f"{name} {iou:.0%}" for name, iou in agreement.items() if iou is not None)
 
 
 def _speed(model: Model, frames: Sequence[np.ndarray], device: str | None) -> float:

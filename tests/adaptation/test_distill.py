@@ -86,7 +86,7 @@ def test_a_trial_leaves_out_the_last_video_once_and_does_not_change_the_small_mo
     for _ in range(2):
         adapt("week1.mp4", "week2.mp4", *given, "--distill")
         for said in (capsys.readouterr().out, Path("mine/index.html").read_text()):
-            assert re.search(r"On week2.mp4, which a shorter trial was trained without, it is: \w+ \d+%", said)
+            assert re.search(r"trained without week2\.mp4\. .* is: \w+ \d+% \(\d+%\)", said)
     assert videos == [{0}, {0, 1}]
     first = weights(SMALL)
     shutil.rmtree("mine/.work/distilled")

@@ -29,16 +29,9 @@ def test_photos_are_no_videos():
     assert filmed(SimpleNamespace(videos=clips)) == {1}
 
 
-@pytest.mark.parametrize(
-    ("agreement", "said"),
-    [
-        (
-            {"fish": 0.41, "diver": None},
-            "On a.mp4 and 1 more, which a shorter trial was trained without, it is: fish 41%.",
-        ),
-        ({"fish": None}, "In new scenes, it can be far lower."),
-    ],
-)
-def test_the_estimate_replaces_the_warning_if_a_class_was_compared(agreement, said):
-    tradeoff = Tradeoff(8, {"fish": 0.9}, (5.0, 40.0), Unseen(["a.mp4", "b.mp4"], agreement))
-    assert tradeoff.sentences()[1].endswith(f"fish 90%. {said}")
+def test_the_estimate_comes_last_and_says_how_far_each_class_falls():
+    unseen = Unseen(["a.mp4", "b.mp4"], {"fish": (0.94, 0.41)})
+    *_, absent, estimate = Tradeoff(8, {"fish": 0.9, "diver": None}, (5.0, 40.0), unseen).sentences()
+    assert absent.startswith("Not compared")
+    assert "trained without a.mp4 and 1 more." in estimate
+    assert estimate.endswith("fish 41% (94%).")
