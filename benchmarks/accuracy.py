@@ -20,7 +20,7 @@ from benchmarks.rows.table import ROWS, STUDENTS_OF, result
 from benchmarks.rows.trial import DEFAULT_MINUTES, Result, Trial
 from benchmarks.tables import print_table, spread
 from crossfade.cli.command import run
-from crossfade.config.students import STUDENTS
+from crossfade.config.students import BUDGETS, STUDENTS
 from crossfade.errors import UserError
 
 SCORES = {"miou": "mIoU", "moving": "what moves", "tc": "TC", "boundary_iou": "boundary IoU"}
@@ -32,9 +32,10 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--pairs", nargs="+", choices=PAIRS, default=[*PAIRS])
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=[*ROWS][:4])
     parser.add_argument("--seeds", nargs="+", type=int, default=[0])
-    budget = parser.add_mutually_exclusive_group()
-    budget.add_argument("--minutes", nargs="+", type=float, default=[DEFAULT_MINUTES], help="as in `adapt`")
-    budget.add_argument("--steps", type=int, help="of `adapt`, which otherwise limits those of lite0 by the clock")
+    length = parser.add_mutually_exclusive_group()
+    length.add_argument("--minutes", nargs="+", type=float, default=[DEFAULT_MINUTES], help="as in `adapt`")
+    length.add_argument("--steps", type=int, help="of `adapt`, which otherwise limits those of lite0 by the clock")
+    parser.add_argument("--budget", choices=BUDGETS, default=BUDGETS[0], help="of `adapt`, whatever the device")
     parser.add_argument("--student", choices=STUDENTS, help="of `adapt`, in place of its default")
     parser.add_argument("--tune", action="store_true", help="score the first halves, to choose settings")
     parser.add_argument("--unseen", action="store_true", help="also score on other scenes, where a pair has some")

@@ -4,18 +4,21 @@ import runpy
 import shutil
 import sys
 from collections import defaultdict
+from copy import deepcopy
 from pathlib import Path
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
 from helpers.quick_adaptation import make_quick, pan
-from helpers.small_adaptation import small_model
+from helpers.small_adaptation import small_model, small_presets
 
 import crossfade as cf
 from benchmarks import accuracy, domain_sets
-from benchmarks.rows import distilling, forgetting, trial, zero_shot
+from benchmarks.rows import distilling, forgetting, retraining, trial, zero_shot
+from crossfade.adaptation import settings
 from crossfade.cli.main import main as crossfade
-from crossfade.config.presets import read_presets
+from crossfade.config.students import ON_GPU, STUDENTS, TUNED
 from crossfade.data.images import read_label
 from crossfade.errors import UserError
 from crossfade.frozen.features import VARIABLE
@@ -39,8 +42,6 @@ def sets(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     make_quick(monkeypatch)
     monkeypatch.setattr(trial, "run_crossfade", in_this_process)
-    networks, tiny = read_presets()["networks"], {"encoder": "test_efficientnet", "pretrained": False, "channels": 8}
-    monkeypatch.setitem(networks, "mobilenet", networks["mobilenet"] | tiny)
     clips = [(f"sets/cctv/images/{name}/", f"sets/cctv/labels/{name}/") for name in "ab"]
     clips += [(f"camvid/train/{name}_", f"camvid/trainannot/{name}_") for name in ("0016E5", "0001TP")]
     for seed, (images, labels) in enumerate([*clips, ("camvid/val/", "camvid/valannot/")]):
@@ -105,6 +106,20 @@ def test_each_way_to_use_video_trains_another_model_from_the_same_student(monkey
     models = {way: cf.load_model(f"work/models/belt-{way}-0") for way in ways}
     assert len({module_hash(model.network) for model in models.values()}) == len(ways)
     assert [way for way, model in models.items() if model.network.past] == ["clips"]
+
+
+def test_the_control_of_the_budget_gpu_gets_all_steps_after_the_pretraining(monkeypatch):
+    monkeypatch.setattr(domain_sets, "BELT", {"belt_sim": (False, 4, 1), "belt_real": (True, 1, 16)})
+    presets = small_presets()
+    presets["adapt"]["gpu"] = {}
+    monkeypatch.setattr(settings, "read_presets", lambda: deepcopy(presets))
+    small = STUDENTS[TUNED]._replace(recipe=ON_GPU[TUNED].recipe)
+    monkeypatch.setitem(ON_GPU, TUNED, small)
+    monkeypatch.setattr(retraining, "Trainer", trainers := Mock(wraps=retraining.Trainer))
+    assert accuracy.main(["--work", "work", "--pairs", "belt", "--rows", "control", "--budget", "gpu"]) == 0
+    training, runtime = trainers.call_args.args
+    assert (training.steps, training.batch, runtime.device) == (2 + 2, 8, None)
+    assert "miou" in result("belt-control-gpu")
 
 
 def test_next_week_goes_on_with_the_other_cameras():

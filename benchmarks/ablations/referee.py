@@ -29,7 +29,7 @@ from crossfade.adaptation.params import NETWORK, PAIR, TEACHER
 from crossfade.cli.command import run
 from crossfade.config.presets import read_presets
 from crossfade.config.schema import FILE, read_params
-from crossfade.config.students import STUDENTS
+from crossfade.config.students import BUDGETS, STUDENTS
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.images import read_image, read_label
@@ -107,7 +107,7 @@ def main(words: Sequence[str] | None = None) -> int:
     with_source = [name for name, pair in PAIRS.items() if pair.source]
     parser.add_argument("--pairs", nargs="+", choices=with_source, default=with_source)
     parser.add_argument("--student", choices=STUDENTS, help="as it was given to benchmarks.accuracy")
-    parser.set_defaults(steps=None, tune=False)
+    parser.set_defaults(steps=None, tune=False, budget=BUDGETS[0])
     options = parser.parse_args(words)
     sets, rows = find_sets(options), {}
     for name in options.pairs:

@@ -99,7 +99,7 @@ def train_variant(result: Path, out: Path, seed: int, variant: Variant, labels: 
     The result stays as it is. Variants that label the same frames in the same way share a folder in `labels`.
     """
     with TemporaryDirectory() as folder:
-        work, runtime = ResultWorkspace(Path(folder)), Runtime(device="cpu", title=out.name, track=False)
+        work, runtime = ResultWorkspace(Path(folder)), Runtime(title=out.name, track=False)
         for part in (result / WORK).absolute().iterdir():
             if work.root / part.name in (work.optical_flow(""), work.pair("")):
                 shutil.copytree(part, work.root / part.name)

@@ -30,7 +30,7 @@ def train_without(row: str, clips: Sequence[Path], out: Path, seed: int, steps: 
     if row == "no_interpolation":
         config = replace(config, method=updated(config.method, guards={"start_share": 0.0}))
     with TemporaryDirectory() as folder:
-        work = Work(Path(folder), config, start, seed, Runtime(device="cpu", track=False))
+        work = Work(Path(folder), config, start, seed, Runtime(track=False))
         work.prepare(clips)
         work.teach()
         work.label()

@@ -12,6 +12,7 @@ from crossfade.adaptation.layout import WORK, ResultWorkspace
 from crossfade.adaptation.params import NETWORK, PAIR, TEACHER
 from crossfade.config.presets import merged, preset
 from crossfade.config.schema import FILE, Params, Recipe, read_params
+from crossfade.config.students import ON_GPU, STUDENTS, TUNED, TUNED_CONTROL
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import Domain
 from crossfade.data.estimate_optical_flow import estimate_data_set
@@ -42,6 +43,8 @@ WAYS = OVER_TIME | {"no_renewal": {"method": {"anchor": 1.0}}}
 """Those, and one that only the default student has."""
 WITH_STCL = ("stcl", "clips", "aligned")
 """The ways in which STCL takes the place of the default student's method."""
+TUNED_RECIPES = STUDENTS[TUNED].recipe, ON_GPU[TUNED].recipe
+"""The default student's recipe with each budget."""
 
 
 def train_supervised(result: Path, out: Path, seed: int, frames: Path | None = None) -> None:
@@ -49,11 +52,11 @@ def train_supervised(result: Path, out: Path, seed: int, frames: Path | None = N
     params, model = read_params(result / WORK / FILE), load_model(result / WORK / "pretrained")
     domain = DomainPair(ResultWorkspace(result / WORK), PAIR, params.pairs[PAIR]).source
     (recipe,) = params.recipes
-    control = preset("recipes", "tuned_source" if recipe == "tuned_mean_teacher" else "detail_source")
+    control = preset("recipes", TUNED_CONTROL if recipe in TUNED_RECIPES else "detail_source")
     space, config = domain.label_space, method_config(control["method"])
     training = params.training_of(recipe)
     optimizer = updated(training.optimizer, head_schedule=control["training"]["optimizer"].get("head_schedule"))
-    earlier = params.pretraining.training.steps if recipe == "tuned_mean_teacher" else 0  # of the recolored student
+    earlier = params.pretraining.training.steps if recipe in TUNED_RECIPES else 0  # of the recolored student
     training = updated(training, steps=earlier + training.steps, optimizer=optimizer)
     with TemporaryDirectory() as index:
         if frames is not None:
@@ -61,7 +64,7 @@ def train_supervised(result: Path, out: Path, seed: int, frames: Path | None = N
             domain = Domain(Manifest.load(Path(index)), None, space, domain.size, domain.splits)
         domains = Domains(domain, domain, tuple(count_classes(domain.manifest, domain.splits, space).tolist()))
         method = build_method(config, model.network.train(), space.classes)
-        Trainer(training, Runtime(device="cpu", title=out.name)).fit(method, domains, 1000 + seed)
+        Trainer(training, Runtime(title=out.name)).fit(method, domains, 1000 + seed)
     save_model(out, method.deployed(), model.config, space, model.size, steady=True)  # like the adapted model
 
 
@@ -69,7 +72,7 @@ def train_over_time(result: Path, out: Path, seed: int, way: str) -> None:
     """Adapt again, in a copy of the result, with one of the `WAYS`."""
     with TemporaryDirectory() as copy:
         work = ResultWorkspace(shutil.copytree(result / WORK, Path(copy, WORK)))
-        params, runtime = read_params(work.root / FILE), Runtime(device="cpu", title=out.name)
+        params, runtime = read_params(work.root / FILE), Runtime(title=out.name)
         pair, labels = DomainPair(work, PAIR, params.pairs[PAIR]), work.pseudo_labels(PAIR, TEACHER, NETWORK, seed)
         estimate_data_set(Manifest.load(work.data(FOOTAGE)), params.optical_flow[FOOTAGE], work.optical_flow(FOOTAGE))
         index_pair(work, PAIR, pair.config, check_frames=False)
@@ -89,7 +92,7 @@ def _adaptation(pair: DomainPair, params: Params, seed: int, way: str) -> Run:
     """Describe a result's adaptation with the changes of a way, from the student that its own has started from."""
     (name,) = params.recipes
     options = params.recipe(name).model_dump(exclude_unset=True)
-    if way in WITH_STCL and name == "tuned_mean_teacher":
+    if way in WITH_STCL and name in TUNED_RECIPES:
         # An encoder that learns has no cached features of whole frames, so crops take their place.
         options["method"] = preset("recipes", "detail_stcl")["method"] | {"whole_frames": 0.0, "self_training": 1.0}
     changed = params.model_copy(update={"recipes": {name: Recipe(**merged(options, WAYS[way]))}})

@@ -22,6 +22,7 @@ from benchmarks.domain_sets import MOVING, LabeledSet
 from benchmarks.pairs import PAIRS, Pair
 from benchmarks.rows.boundary_iou import boundary_counts
 from crossfade import visualization
+from crossfade.config.students import BUDGETS
 from crossfade.data.images import read_image, read_label
 from crossfade.data.label_space import OWN
 from crossfade.data.spacing import spread_evenly
@@ -74,7 +75,8 @@ class Trial:
 
     def title(self, row: str) -> str:
         steps, minutes = self.options.steps, self.minutes != DEFAULT_MINUTES and f"{self.minutes:g}min"
-        settings = [] if row == "before" else [self.options.student, steps and f"{steps}steps", minutes]
+        budget = self.options.budget != BUDGETS[0] and self.options.budget
+        settings = [] if row == "before" else [budget, self.options.student, steps and f"{steps}steps", minutes]
         parts = [self.name, row, self.unseen and f"on-{self.unseen}", *settings, self.options.tune and "tune"]
         return "-".join([*filter(None, parts), str(self.seed)])
 
@@ -94,6 +96,7 @@ class Trial:
         out, source = self.folder("models", row), self.pair.source
         given = ["--out", out, "--seed", self.seed, *more]
         if row != "before":
+            given += ["--budget", self.options.budget]
             given += ["--steps", self.options.steps] if self.options.steps else ["--minutes", self.minutes]
             given += ["--student", self.options.student] if self.options.student else []
         if not self.pair.is_street:

@@ -12,7 +12,6 @@ import crossfade as cf
 from crossfade.adaptation.arguments import record_arguments, with_recorded
 from crossfade.adaptation.footage import video_number
 from crossfade.cli.main import main
-from crossfade.config.presets import read_presets
 from crossfade.config.schema import read_params
 from crossfade.datasets.given_labels import GivenLabels
 from crossfade.evaluation.tradeoff import Tradeoff
@@ -38,8 +37,6 @@ NAMES, SMALL = ("--classes", "water", "reef", "fish", "--steps", "3"), "mine/mod
 def here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     make_quick(monkeypatch)
-    networks, tiny = read_presets()["networks"], {"encoder": "test_efficientnet", "pretrained": False, "channels": 8}
-    monkeypatch.setitem(networks, "mobilenet", networks["mobilenet"] | tiny)
     for week in (1, 2):
         write_video(f"week{week}.mp4", pan(week, 24))
 

@@ -9,6 +9,7 @@ from helpers.tiny_sam import tiny_sam
 from helpers.tiny_siglip import tiny_siglip
 
 from crossfade.adaptation import compare, config, page, settings, start, steps
+from crossfade.config import presets
 from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse
 from crossfade.config.presets import merged, preset, read_presets
@@ -49,7 +50,8 @@ def small_preset(section, name):
 
 def small_presets():
     small = {"any_classes": {"teacher": {"encoder": TEACHER["encoder"]}}, "other_library": {"training": {"steps": 4}}}
-    return merged(read_presets(), {"adapt": small})
+    distilled = {"mobilenet": {"encoder": "test_efficientnet", "pretrained": False, "channels": 8}}
+    return merged(read_presets(), {"adapt": small, "networks": distilled})
 
 
 def small_model(name, **given):
@@ -62,6 +64,7 @@ def make_small(patch):
     """Until the patch ends, adaptations are small."""
     patch.setattr(config, "experiment_text", small_experiment)
     patch.setattr(settings, "read_presets", small_presets)
+    patch.setattr(presets, "read_presets", small_presets)
     patch.setattr(settings, "TEACHER_PIXELS", (48 * 64, 96 * 128))
     patch.setattr(compare, "MAX_HELD_OUT_FRAMES", 3)
     patch.setattr(start, "load_named_model", small_model)
