@@ -213,7 +213,7 @@ def _score_on_source(models: Sequence[Model], work: Work) -> Scores | None:
     """Score the models on the labeled source, or on rendered towns if there is none and the source model is theirs."""
     source, config = work.pair.source, work.config
     if source is None and len(models) > 1 and TOWNS.fits(config.label_space):
-        folder = work.context.cache / "compared_towns"
+        folder = work.context.cache / "sample_streets"
         source = rendered_towns(MAX_SOURCE_FRAMES, config.label_space, folder, work.workers)
     if source is None:
         return None

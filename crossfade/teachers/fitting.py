@@ -139,7 +139,7 @@ class Fitting:
         head = self._head_of(extra) if config.encoder != ANY_SIZE else None  # which may bring an encoder of its own
         start = None if head is None else load_model(model_path(head, context.root))
         built = build_network(self._encoder(None), config.pretrained, [()], 0, [0], start)
-        frames = extra.frames(COMPARED_FRAMES, context.label_space, context.cache / "compared_towns", context.workers)
+        frames = extra.frames(COMPARED_FRAMES, context.label_space, context.cache / "sample_streets", context.workers)
         return resembles(frames, self.data, EncodedNetwork(*built, config.size, config.precision, context).embed)
 
     def _prepare(self, extra: ExtraSource | None) -> None:
@@ -175,7 +175,7 @@ class Fitting:
         count = self.config.towns
         found = [] if data.source is None else [Labeled("source", data.source, self.sources.source)]
         if extra is not None and count:
-            frames = extra.frames(count, context.label_space, context.cache / "towns", context.workers)
+            frames = extra.frames(count, context.label_space, context.cache / "streets", context.workers)
             found.append(Labeled(extra.title, frames, varied_frames(frames, count)))
         if data.labeled_target is not None:
             found.append(Labeled("labeled frames", data.labeled_target, self.sources.given))

@@ -251,7 +251,7 @@ def test_a_source_of_ones_own_teaches_classes_that_no_street_has(out):
     adapted = cf.adapt(module, "drive.mp4", out="melt", source="sim", steps=2, force=True, device="cpu", **about)
     assert not torch.equal(adapted.model.weight, module.weight)
     assert load_model(Path("melt/.work/teacher")).classes == ("slag", "melt")
-    assert not Path("melt/.work/cache/towns").exists()
+    assert not Path("melt/.work/cache/streets").exists()
     about["mean"] = [0.1] * 3  # the same weights with other colors are another model
     again = cf.adapt(module, "drive.mp4", out="melt", source="sim", steps=2, force=True, device="cpu", **about)
     assert not torch.equal(again.model.weight, adapted.model.weight)

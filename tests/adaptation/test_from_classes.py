@@ -65,7 +65,7 @@ def test_classes_alone_give_a_model_and_a_page_without_a_comparison(video, capsy
     assert "&lt;b&gt;fish" in page
     assert not any(text in page for text in ("<b>fish", "Before and after", "--keep"))
     assert not Path("adapted/models/source").exists()
-    assert not Path("adapted/.work/cache/towns").exists()
+    assert not Path("adapted/.work/cache/streets").exists()
 
 
 def test_python_gives_the_same_model_and_another_description_another_teacher(video):

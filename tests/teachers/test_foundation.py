@@ -67,7 +67,7 @@ def test_the_head_learns_any_classes_from_labels(tmp_path, source, target, side)
     assert (probabilities.argmax(0).numpy() == scene(11)).mean() > 0.9
     assert {"loss/source", "loss/target"} <= logged.keys()
     assert ("loss/alignment_mmd" in logged) == (side == "source")
-    assert not (tmp_path / "cache/towns").exists()
+    assert not (tmp_path / "cache/streets").exists()
 
 
 def test_labeled_points_overrule_what_the_source_has_taught(tmp_path, source, target):
