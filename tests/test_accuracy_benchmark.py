@@ -11,7 +11,7 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 from helpers.quick_adaptation import make_quick, pan
-from helpers.small_adaptation import small_model, small_presets
+from helpers.small_adaptation import make_distilled_small, small_model, small_presets
 
 import crossfade as cf
 from benchmarks import accuracy, domain_sets
@@ -41,6 +41,7 @@ def in_this_process(checkout, *words):
 def sets(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     make_quick(monkeypatch)
+    make_distilled_small(monkeypatch)
     monkeypatch.setattr(trial, "run_crossfade", in_this_process)
     clips = [(f"sets/cctv/images/{name}/", f"sets/cctv/labels/{name}/") for name in "ab"]
     clips += [(f"camvid/train/{name}_", f"camvid/trainannot/{name}_") for name in ("0016E5", "0001TP")]

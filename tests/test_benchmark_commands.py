@@ -22,7 +22,7 @@ def test_the_runner_passes_the_arguments_on(name, capsys):
     assert ("run" if name == "data" else name) in usage
 
 
-@pytest.mark.parametrize("name", [*RELEASED, "ablations.referee"])
+@pytest.mark.parametrize("name", [*RELEASED, "ablations.referee", "ablations.vote"])
 def test_a_module_runs_as_a_command(name, monkeypatch, capsys):
     monkeypatch.setattr(sys, "argv", [name, "--help"])
     with pytest.raises(SystemExit, match=r"^0$"):

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from helpers.quick_adaptation import make_quick, pan, write_video
+from helpers.small_adaptation import make_distilled_small
 from helpers.toy_lines import draw_lines, write_source
 
 import crossfade as cf
@@ -37,6 +38,7 @@ NAMES, SMALL = ("--classes", "water", "reef", "fish", "--steps", "3"), "mine/mod
 def here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     make_quick(monkeypatch)
+    make_distilled_small(monkeypatch)
     for week in (1, 2):
         write_video(f"week{week}.mp4", pan(week, 24))
 

@@ -50,8 +50,7 @@ def small_preset(section, name):
 
 def small_presets():
     small = {"any_classes": {"teacher": {"encoder": TEACHER["encoder"]}}, "other_library": {"training": {"steps": 4}}}
-    distilled = {"mobilenet": {"encoder": "test_efficientnet", "pretrained": False, "channels": 8}}
-    return merged(read_presets(), {"adapt": small, "networks": distilled})
+    return merged(read_presets(), {"adapt": small})
 
 
 def small_model(name, **given):
@@ -64,7 +63,6 @@ def make_small(patch):
     """Until the patch ends, adaptations are small."""
     patch.setattr(config, "experiment_text", small_experiment)
     patch.setattr(settings, "read_presets", small_presets)
-    patch.setattr(presets, "read_presets", small_presets)
     patch.setattr(settings, "TEACHER_PIXELS", (48 * 64, 96 * 128))
     patch.setattr(compare, "MAX_HELD_OUT_FRAMES", 3)
     patch.setattr(start, "load_named_model", small_model)
@@ -79,6 +77,12 @@ def make_small(patch):
     tuned = {**STUDENTS[TUNED].network, "encoder": "test_vit", "pretrained": False, "trained_blocks": 6}
     patch.setitem(STUDENTS, TUNED, STUDENTS[TUNED]._replace(network=tuned))
     patch.setattr(page, "BROWSER_CODEC", FAST_CODEC)
+
+
+def make_distilled_small(patch):
+    """Until the patch ends, the distilled model has a tiny random encoder, which needs no download."""
+    tiny = {"networks": {"mobilenet": {"encoder": "test_efficientnet", "pretrained": False, "channels": 8}}}
+    patch.setattr(presets, "read_presets", lambda: merged(read_presets(), tiny))
 
 
 def finished_steps(out):
