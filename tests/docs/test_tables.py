@@ -70,7 +70,8 @@ def cells(page: str, heading: str) -> dict[str, dict[str, str]]:
 def test_the_headline_sums_up_the_results():
     results = cells("results.md", "## From a labeled source").values()
     gains = [float(row["adapted"].split()[0]) - float(row["control"].split()[0]) for row in results]
-    said = f"median gain is {median(gains):.1f}, and {sum(gain < 0 for gain in gains)} of {len(gains)} pairs lose"
+    middle = f"{median(gains):.2f}".removesuffix("0")  # it can lie halfway between two gains
+    said = f"median gain is {middle}, and {sum(gain < 0 for gain in gains)} of {len(gains)} pairs lose"
     assert said in (DOCS.parent / "README.md").read_text()
 
 
