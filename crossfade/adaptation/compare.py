@@ -210,7 +210,7 @@ def _reference(
 
 
 def _score_on_source(models: Sequence[Model], work: Work) -> Scores | None:
-    """Score the models on the labeled source, or on rendered towns if there is none and the source model is theirs."""
+    """Score the models on the labeled source. Without one, a street model's source is rendered streets."""
     source, config = work.pair.source, work.config
     if source is None and len(models) > 1 and TOWNS.fits(config.label_space):
         folder = work.context.cache / "sample_streets"

@@ -99,7 +99,7 @@ def resolve(given: Given) -> AdaptConfig:
     start, recipe, names = given.start, AdaptConfig.of_recipe(given.videos), applying_presets(given)
     values = reduce(merged, map(read_presets()["adapt"].__getitem__, names), _values_of(recipe))
     values["teacher"].pop(KEY, None)
-    if "street_with_names" in names:  # the teacher renders the towns that are otherwise the source
+    if "street_with_names" in names:  # the teacher renders the streets that are otherwise the source
         values["teacher"]["towns"] = values["teacher"]["source_frames"]
     usual = fitted_size(given.shape, values["size"])
     values = merged(values, _for_model(given, values))

@@ -226,7 +226,7 @@ def _with_background(listed: ClassList) -> ClassList:
 
 
 def _label_space(model: Model) -> LabelSpace:
-    """Build the model's label space with a mapping from the towns' classes, matched by name unless one is built in."""
+    """Build the model's label space with a mapping from the renderer's classes, by name unless one is built in."""
     if model.label_space in label_space_names() and load_label_space(model.label_space).knows(LABELS):
         return load_label_space(model.label_space)
     space = with_synonyms(model.classes, model.colors.tolist()).label_space(OWN)

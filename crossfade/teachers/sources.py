@@ -22,7 +22,7 @@ from crossfade.teachers.select import labeled_frames, varied_frames
 COMPARED_FRAMES = 4
 """The number of frames of an extra source, and half that of the target, whose looks are compared."""
 MIN_RESEMBLANCE = 0.42
-"""The cosine between mean DINOv2 features from which on two frames show the same kind of scene. To the rendered towns,
+"""The cosine between mean DINOv2 features from which on two frames show the same kind of scene. To rendered streets,
 drives have more than 0.5, and rooms, reefs and aerial pictures of towns less than 0.35."""
 
 

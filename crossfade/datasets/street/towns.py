@@ -13,9 +13,9 @@ from crossfade.labels.classes.synonyms import with_synonyms
 from crossfade.renderer.class_ids import ROAD as ROAD
 
 SIZE = (384, 512)
-"""Height and width at which the towns are rendered."""
+"""Height and width at which the streets are rendered."""
 HEADS = {"dinov2-small": "street-dinov2", "dinov2-base": "street-dinov2-base"}
-"""The models that come with crossfade whose heads were trained on hundreds of towns, by their encoders."""
+"""The models that come with crossfade whose heads were trained on hundreds of streets, by their encoders."""
 
 
 def street_classes(space: LabelSpace) -> list[tuple[int, ...]]:
