@@ -69,5 +69,5 @@ class Given:
 
     @property
     def mixes_towns(self) -> bool:
-        """Whether rendered streets are the source. They label a class that they lack, such as a lane, as road."""
+        """Whether rendered streets are the source. They would label a class they lack, such as a lane, as road."""
         return self.source is None and self.start.is_street and all(street_classes(self.start.space))
