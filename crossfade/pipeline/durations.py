@@ -30,6 +30,7 @@ from crossfade.pipeline.footprint import as_far_as_possible, frames_per_step, si
 from crossfade.pipeline.workspace import Workspace, is_missing
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.training.config import TrainingConfig
+from crossfade.vote import CANDIDATES
 
 TRANSFORMERS = {"dinov2": (12, 384), "dinov2-small": (12, 384), "dinov2-base": (12, 768), "dinov2-large": (24, 1024)}
 """The depth and the width of each encoder; any other is taken to be as large as dinov2-base."""
@@ -69,9 +70,10 @@ class Durations:
         written = max(chosen, self.frames / (vars(config).get("label_every") or math.inf))
         is_trained = not self._has_source or self.params.pretraining_of(network)[1].steps > 0
         refining = is_trained * PASSES_PER_LABEL * self.forward(network) + SECONDS_PER_REFINEMENT
-        votes = config.vote is not None and self.params.networks[network].kind == "detailed_vit"
-        student = votes * self.pretrain(network) * PASSES_PER_CROP / PASSES_PER_FROZEN_CROP
-        return student + written * refining + (written - chosen) * (self._encoder(teacher) + self._helpers(teacher))
+        names = config.vote.candidates if config.vote and self.params.networks[network].kind == "detailed_vit" else ()
+        students = sum(CANDIDATES[name].has_student() for name in names)
+        training = students * self.pretrain(network) * PASSES_PER_CROP / PASSES_PER_FROZEN_CROP
+        return training + written * refining + (written - chosen) * (self._encoder(teacher) + self._helpers(teacher))
 
     def adapt(self, name: str) -> float:
         """Estimate the stage `adapt` or `continue` of a recipe, without its fine-tuning."""

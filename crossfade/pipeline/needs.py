@@ -41,6 +41,7 @@ from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.tracking.database import database_file, tracking_uri
 from crossfade.training.checkpoint import KEPT_CHECKPOINTS
 from crossfade.training.config import TrainingConfig
+from crossfade.vote import CANDIDATES
 
 LIBRARIES = 500 * 10**6
 """The bytes of memory that a stage has taken when it has imported torch and the other libraries."""
@@ -189,21 +190,25 @@ class Needs:
             return
         size = size_of(section.model)
         is_published = section.arguments.get("pretrained", True)
-        self._add_models(count, size.weights, size.learned if is_published else size.weights)
+        logged = size.learned if is_published else size.weights
+        self._add_models(count, size.weights, logged)
         # Checkpoints are removed after each training, so only the largest count. The oldest goes after the next came.
         checkpoints = (KEPT_CHECKPOINTS + 1) * COPIES_IN_CHECKPOINT * size.learned
         self.disk[self._checkpoints] = max(self.disk[self._checkpoints], checkpoints)
 
         trained, saving = self.on_cpu * size.weights, COPIES_TO_SAVE * size.weights
         can_vote = section.model.frame.kind == "detailed_vit" and len(params.pairs[pair].data_sets) > 1
-        votes = [name for name in labels if can_vote and params.teachers[name].vote]
+        votes = {name: vote for name in labels if can_vote and (vote := params.teachers[name].vote)}
         pretraining = step(section.model, *params.pretraining_of(network)) if pretrained or votes else 0
         self._add_memory(pretrained, trained + max(pretraining, saving))
         for name, folders in labels.items():
             loading = self._loading(params.teachers[name])
             self._add_memory(folders, trained + loading)
             if name in votes:
-                self._add_memory(missing(place.candidates, name, network), 2 * trained + max(pretraining, loading))
+                stored = missing(place.candidates, name, network)
+                students = sum(CANDIDATES[each].has_student() for each in votes[name].candidates)
+                self._add_models(students * len(stored), size.weights, logged)
+                self._add_memory(stored, 2 * trained + max(pretraining, loading))
         for name, folders in recipes.items():
             recipe = params.recipe(name)
             model = section.model.model_copy(update={"temporal": params.temporal_of(recipe)})

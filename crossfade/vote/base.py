@@ -1,5 +1,6 @@
 """The interface of a candidate in the vote on pseudo-labels: from a frame to class probabilities."""
 
+import inspect
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, NamedTuple
@@ -50,6 +51,11 @@ class Candidate(ABC):
     def training(cls, pretraining: MethodConfig, data: TeacherData, seed: int) -> CandidateTraining | None:
         """Describe the training of its student, given the method of the source model; by default it has none."""
         return None
+
+    @classmethod
+    def has_student(cls) -> bool:
+        """Tell whether it overrides `training`, which estimates need to know before there are any data."""
+        return inspect.getattr_static(cls, "training") is not vars(Candidate)["training"]
 
     @abstractmethod
     def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:

@@ -66,6 +66,36 @@ def test_the_announced_disk_is_what_is_written_and_nothing_afterward(project, mo
     assert [what for what, _ in +Needs.of(project, params).disk] == ["models"]
 
 
+def voting(candidates):
+    """Parameters with a network that can vote, and a teacher with these candidates."""
+    network = {"kind": "detailed_vit", "encoder": "test_vit", "pretrained": False, "channels": 16}
+    teacher = RAW["teachers"]["vit"] | {"vote": {"candidates": candidates}}
+    return Params.model_validate(RAW | {"networks": {"wide": network}, "teachers": {"vit": teacher}})
+
+
+@pytest.mark.parametrize("candidates", [["teacher", "source_model"], ["teacher", "restyled", "recolored"]])
+def test_the_announced_models_include_the_students_of_the_vote(project, candidates):
+    params = voting(candidates)
+    for name, config in params.data_sets.items():
+        make_data_set(project, name, config)
+    said = Needs.of(project, params).disk["models", project.artifacts]
+    train_recipe(project, params, "town", "taught", 0, Runtime(device="cpu"))
+    written = sum(file.stat().st_size for file in project.artifacts.rglob("*.safetensors"))
+    assert said == pytest.approx(written, rel=0.15)
+
+
+def test_each_student_of_the_vote_takes_the_time_of_a_training(monkeypatch):
+    def seconds(*candidates):
+        params = voting(["teacher", *candidates])
+        return durations.Durations(params, params.pairs["town"], 10, torch.device("cpu")).label("vit", "wide")
+
+    monkeypatch.setattr(durations, "_seconds", lambda work: 0.5)
+    one = seconds("restyled") - seconds()
+    assert one > 0
+    assert seconds("source_model") == seconds()
+    assert seconds("restyled", "recolored") - seconds() == pytest.approx(2 * one)
+
+
 def test_the_first_long_stage_refuses_what_the_later_ones_cannot_write(project, monkeypatch, capsys):
     disk = SimpleNamespace(free=Needs.of(project, read_params(), stage.folder_of_copies()).disk.total())
     monkeypatch.setattr(shutil, "disk_usage", lambda _: disk)
