@@ -9,6 +9,7 @@ import pytest
 import yaml
 from helpers.manual import PAGES, PROJECT, commands
 
+from benchmarks.speed import BENCHMARKS
 from crossfade.cli.main import VERBS, verb_parser
 from crossfade.errors import UserError
 
@@ -57,7 +58,11 @@ def check(command: str) -> None:
         targets = re.findall(r"^([\w-]+):", (PROJECT / "Makefile").read_text(), flags=re.MULTILINE)
         assert arguments[0] in targets
     elif program == "python" and arguments[0] == "-m":
-        specification = importlib.util.find_spec(arguments[1])
+        module = arguments[1]
+        if module == "benchmarks.speed" and not arguments[2].isupper():  # the named benchmark declares the options
+            assert arguments[2] in BENCHMARKS
+            module += "." + BENCHMARKS[arguments[2]][0].split()[0]
+        specification = importlib.util.find_spec(module)
         assert specification is not None
         assert specification.origin is not None
         source = Path(specification.origin).read_text()
@@ -65,7 +70,7 @@ def check(command: str) -> None:
         source += "".join((PROJECT / f"benchmarks/{name}.py").read_text() for name in shared)
         for option in (word.split("=")[0] for word in arguments[2:] if word.startswith("--")):
             name = option.removeprefix("--").replace("-", "_")  # stages declare some options by their bare names
-            assert f'"{option}"' in source or f'"{name}"' in source, f"{arguments[1]} has no {option}"
+            assert f'"{option}"' in source or f'"{name}"' in source, f"{module} has no {option}"
     elif program == "python":
         assert (PROJECT / arguments[0]).is_file()
     elif program == "pytest":
@@ -89,6 +94,8 @@ def test_a_documented_command_exists(page, command):
         "crossfade predict a.mp4 --wings",
         "make coffee",
         "python -m stages.fly",
+        "python -m benchmarks.speed fly",
+        "python -m benchmarks.speed footage --wings",
         "dvc repro fly@a",
         "rm x",
     ],
