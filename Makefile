@@ -10,8 +10,8 @@ READY := .venv/ready
 SHIPPED := crossfade/models/shipped
 LOWEST := .venv/lowest
 # What calls the libraries most: the readers, an adaptation from names, and the exports.
-LOWEST_TESTS := tests/data/test_video*.py tests/data/test_images.py tests/data/test_maps.py tests/labels/test_label_arrays.py \
-  tests/datasets/test_photos.py tests/adaptation/test_from_classes.py tests/inference/test_deploy.py tests/inference/test_remembering.py
+LOWEST_TESTS := tests/data/test_video*.py tests/media/test_images.py tests/data/test_maps.py tests/labels/test_label_arrays.py \
+  tests/datasets/test_photos.py tests/pipeline/adaptation/test_from_classes.py tests/inference/test_deploy.py tests/inference/test_remembering.py
 # A worker that crashes fails the run at once; with a replacement for it, pytest-xdist can wait forever.
 PYTEST = OMP_NUM_THREADS=1 pytest -n 2 --dist loadfile --no-loadscope-reorder --max-worker-restart 0 $(PYTEST_OPTIONS)
 MARKS = not cluster
@@ -57,7 +57,7 @@ crash: $(READY)   ## kill and damage whatever writes and reads, at every point, 
 cluster: $(READY)   ## test Slurm, Ray and PostgreSQL for real, on this machine; says what to install
 	pytest -m cluster -rs tests/cluster
 
-golden: $(READY)   ## write the results again that tests compare with, after a number in crossfade/versions.py was raised
+golden: $(READY)   ## write the results again that tests compare with, after a number in crossfade/core/versions.py was raised
 	PYTHONPATH=tests OMP_NUM_THREADS=1 python -m helpers.loss_curves
 	PYTHONPATH=tests OMP_NUM_THREADS=1 python -m helpers.versioned_results
 
@@ -81,7 +81,7 @@ bench: $(READY)   ## run the benchmarks that need no data, print one table
 	python -m benchmarks.speed run
 
 ui: $(READY)   ## serve MLflow's comparison of all runs at http://127.0.0.1:5000
-	@cd $(PROJECT) && MLFLOW_TRACKING_URI=sqlite:///mlflow.db python -m crossfade.tracking.relocation
+	@cd $(PROJECT) && MLFLOW_TRACKING_URI=sqlite:///mlflow.db python -m crossfade.training.tracking.relocation
 	cd $(PROJECT) && MLFLOW_SERVER_ENABLE_JOB_EXECUTION=false MLFLOW_DISABLE_TELEMETRY=true python -m mlflow ui --backend-store-uri sqlite:///mlflow.db
 
 clean:   ## delete everything the pipeline generated and its cache; your data stay

@@ -20,8 +20,8 @@ from benchmarks.rows.table import ROWS, STUDENTS_OF, result
 from benchmarks.rows.trial import DEFAULT_MINUTES, Result, Trial
 from benchmarks.tables import print_table, spread
 from crossfade.cli.command import run
-from crossfade.config.students import BUDGETS, STUDENTS
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.pipeline.config.students import BUDGETS, STUDENTS
 
 SCORES = {"miou": "mIoU", "moving": "what moves", "tc": "TC", "boundary_iou": "boundary IoU"}
 

@@ -10,11 +10,11 @@ import cv2
 import numpy as np
 
 from benchmarks import drives
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_folder, read_json, write_png
+from crossfade.core.spacing import spread_evenly
 from crossfade.data.clip import IGNORE
-from crossfade.data.images import read_image, read_label
-from crossfade.data.spacing import spread_evenly
-from crossfade.errors import UserError
-from crossfade.io.files import atomic_folder, read_json, write_png
+from crossfade.media.images import read_image, read_label
 
 FOLDERS = (
     "indoor_sim", "indoor_real", "desk_sim", "desk_real", "underwater", "aerial", "crops", "davis", "xiph", "cctv",

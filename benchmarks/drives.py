@@ -8,14 +8,14 @@ from typing import Any
 import numpy as np
 import torch
 
+from crossfade.core.errors import UserError
+from crossfade.core.spacing import spread_evenly
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain
-from crossfade.data.images import image_size
 from crossfade.data.label_space import OWN, LabelSpace, load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
-from crossfade.data.spacing import spread_evenly
-from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE
-from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.media.images import image_size
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import best_classes, upsample
 from crossfade.teachers.base import Teacher

@@ -18,8 +18,8 @@ from benchmarks.pairs import PAIRS
 from benchmarks.svg import BLUE, GRAY, ORANGE, check_name, dot, line, picture, save, text
 from benchmarks.tables import read_columns
 from crossfade.cli.command import run
-from crossfade.errors import UserError
-from crossfade.io.files import read_json
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json
 
 COLUMNS = ("pair", "tuned here", "control", "adapted")
 REPEATED = {"camvid_clip"}

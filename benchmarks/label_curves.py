@@ -17,7 +17,7 @@ from pathlib import Path
 from benchmarks.svg import BLUE, ORANGE, check_name, dot, line, picture, save, text
 from benchmarks.tables import read_columns
 from crossfade.cli.command import run
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 FRAMES = (0, 1, 4)
 COLUMNS = ("pair", "score", "1 frame", "4 frames", "baseline, 4 frames")

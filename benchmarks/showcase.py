@@ -17,13 +17,13 @@ from PIL import Image
 import crossfade as cf
 from benchmarks.rows.retraining import train_supervised
 from crossfade.cli.command import run
-from crossfade.data.images import read_image
+from crossfade.core.files import atomic_folder, write_png
 from crossfade.data.label_space import load_label_space
-from crossfade.data.video.reader import open_frames
-from crossfade.data.video.writer import VideoWriter
-from crossfade.io.files import atomic_folder, write_png
-from crossfade.renderer.render import render_video
-from crossfade.visualization import fit, legend, overlay, stacked, strip
+from crossfade.data.visualization import fit, legend, overlay, stacked, strip
+from crossfade.datasets.renderer.render import render_video
+from crossfade.media.images import read_image
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
 
 VIDEOS = ("car-detection.mp4", "one-by-one-person-detection.mp4")
 CLASSES = {"background": (), "person": ("person", "rider"), "car": ("car",)}

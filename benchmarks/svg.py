@@ -4,8 +4,8 @@ from collections.abc import Iterable
 from html import escape
 from pathlib import Path
 
-from crossfade.errors import UserError
-from crossfade.io.files import atomic_path
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_path
 
 GRAY, BLUE, ORANGE = "#747c86", "#2b7de0", "#cf5a16"
 """Colors with a contrast of 4:1 to both white and nearly black pages."""

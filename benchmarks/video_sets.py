@@ -18,20 +18,20 @@ from torch import Tensor
 import crossfade as cf
 from benchmarks.domain_sets import MOVING, LabeledSet, find_sets
 from benchmarks.drives import CLASSES, CLIP, PREDICTED
-from crossfade.adaptation import adapt, compare, page
-from crossfade.adaptation.result import is_result
-from crossfade.adaptation.settings import resolve
-from crossfade.config.students import FROZEN
-from crossfade.data.images import read_image
-from crossfade.frozen.encoder import find_frozen_vit
-from crossfade.frozen.features import FeatureCache
+from crossfade.data.confusion import ConfusionMatrix
+from crossfade.evaluation.metrics.temporal_consistency import count_agreement
 from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.stream import estimated_optical_flow, segment
-from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.metrics.temporal_consistency import count_agreement
+from crossfade.media.images import read_image
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.frame.frozen_vit import FrozenViT
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.models.frozen.encoder import find_frozen_vit
+from crossfade.models.frozen.features import FeatureCache
+from crossfade.pipeline.adaptation import adapt, compare, page
+from crossfade.pipeline.adaptation.result import is_result
+from crossfade.pipeline.adaptation.settings import resolve
+from crossfade.pipeline.config.students import FROZEN
 
 STREET = "camvid"
 BY_NAMES = ("xiph", "cctv", "davis")

@@ -7,8 +7,6 @@ import os
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from crossfade.legacy.importing import accept_earlier_programs
-
 if TYPE_CHECKING:
     from crossfade.api import (
         DATASETS,
@@ -42,7 +40,6 @@ os.environ.setdefault("OMP_WAIT_POLICY", "passive")
 os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")
 os.environ.setdefault("OPENVINO_TELEMETRY_OPTOUT", "1")
 
-accept_earlier_programs(__path__)
 
 __all__ = [
     "DATASETS",

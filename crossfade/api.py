@@ -16,14 +16,15 @@ import numpy as np
 from PIL import Image
 from torch import nn
 
+from crossfade.core.device import choose_device
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded
+from crossfade.core.validation import validated
 from crossfade.data.dataset import Domain
 from crossfade.data.rest import rest_class
-from crossfade.data.video.addresses import parse_input, parse_output
-from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
 from crossfade.datasets import DATASETS
-from crossfade.device import choose_device
-from crossfade.errors import UserError
 from crossfade.evaluation import evaluator
+from crossfade.evaluation.metrics import METRICS
 from crossfade.evaluation.result import Evaluation
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.inference.inputs import find_inputs, open_inputs
@@ -33,9 +34,9 @@ from crossfade.inference.outputs.overlay import overlay_writer
 from crossfade.inference.request import check_not_input, check_recorded
 from crossfade.inference.serving import ServedModel
 from crossfade.inference.stream import Segmenter, live_predictions
-from crossfade.io.files import expanded
+from crossfade.media.video.addresses import parse_input, parse_output
+from crossfade.media.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
 from crossfade.methods import METHODS, build_method
-from crossfade.metrics import METRICS
 from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.third_party import OwnModel
@@ -51,10 +52,9 @@ from crossfade.teachers import TEACHERS
 from crossfade.teachers.config import TeacherOptions
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.trainer import Trainer
-from crossfade.validation import validated
 
 if TYPE_CHECKING:
-    from crossfade.adaptation.adapt import Adapted
+    from crossfade.pipeline.adaptation.adapt import Adapted
 
 __all__ = [
     "DATASETS",
@@ -525,7 +525,7 @@ def adapt(
         >>> module.load_state_dict(adapted.model.state_dict())
         <All keys matched successfully>
     """
-    from crossfade.adaptation.adapt import adapt_footage  # imported here because it takes a while to load
+    from crossfade.pipeline.adaptation.adapt import adapt_footage  # imported here because it takes a while to load
 
     start: Any = model
     if videos is None and not isinstance(model, Model | nn.Module):

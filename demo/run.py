@@ -12,15 +12,15 @@ from pathlib import Path
 import yaml
 
 import crossfade as cf
-from crossfade import visualization
-from crossfade.adaptation.init_experiment import Side, plan_experiment
-from crossfade.adaptation.params import as_text
 from crossfade.cli.command import run
-from crossfade.config.presets import merged
-from crossfade.config.project import create_project
-from crossfade.config.schema import read_params
-from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
-from crossfade.errors import DownloadError
+from crossfade.core.errors import DownloadError
+from crossfade.data import visualization
+from crossfade.media.video.writer import BROWSER_CODEC, VideoWriter
+from crossfade.pipeline.adaptation.init_experiment import Side, plan_experiment
+from crossfade.pipeline.adaptation.params import as_text
+from crossfade.pipeline.config.presets import merged
+from crossfade.pipeline.config.project import create_project
+from crossfade.pipeline.config.schema import read_params
 from crossfade.teachers.names.siglip import SIGLIP
 from crossfade.teachers.regions.sam import SAM
 from examples import render_belt

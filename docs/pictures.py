@@ -159,8 +159,8 @@ def grid(rows: Sequence[Mapping[str, np.ndarray]], between: str = "") -> Image.I
 def draw_mixing() -> None:
     """Draw how STCL builds its two mixed domains, on one rendered frame of each of four clips."""
     from crossfade.data.label_space import load_label_space
-    from crossfade.renderer.render import render_video
-    from crossfade.visualization import colorize
+    from crossfade.data.visualization import colorize
+    from crossfade.datasets.renderer.render import render_video
 
     space = load_label_space("cityscapes19")
     clips = (("plain", 1), ("plain", 2), ("camera", 0), ("camera", 1))
@@ -194,8 +194,8 @@ def draw_diagrams() -> None:
 def draw_demo(folder: str) -> None:
     """Draw both domains of the demo's project, animate its video, and draw the steps of its recipe."""
     import crossfade as cf
-    from crossfade.data.video.reader import open_frames
-    from crossfade.visualization import colorize
+    from crossfade.data.visualization import colorize
+    from crossfade.media.video.reader import open_frames
 
     os.chdir(folder)  # paths.yaml is relative to the project
     pair = cf.DomainPair.open(cf.Workspace(Path()), "belt")
@@ -215,15 +215,15 @@ def draw_demo(folder: str) -> None:
 def draw_steps(project: Path) -> None:
     """Draw one pseudo-labeled frame of the demo's project at each step of the default recipe."""
     import crossfade as cf
-    from crossfade.config.schema import read_params
+    from crossfade.data.visualization import overlay
     from crossfade.inference.enlarging import labels_at
+    from crossfade.pipeline.config.schema import read_params
     from crossfade.pipeline.teach import teacher_context
     from crossfade.teachers.foundation import FoundationTeacher
     from crossfade.teachers.label import read_pseudo_labels
     from crossfade.teachers.names.reading import NameReader
     from crossfade.teachers.select import varied_frames
     from crossfade.training.config import Runtime
-    from crossfade.visualization import overlay
 
     place, options = cf.Workspace(project), read_params(project / "params.yaml").teachers["dinov2"]
     pair = cf.DomainPair.open(place, "belt")
@@ -253,7 +253,7 @@ def draw_steps(project: Path) -> None:
 
 def last_frames(folder: Path) -> list[np.ndarray]:
     """Return the last frame of each video, so that none is chosen by how well it is segmented."""
-    from crossfade.data.video.reader import open_frames
+    from crossfade.media.video.reader import open_frames
 
     return [[*open_frames(video)][-1] for video in sorted(folder.iterdir())]
 
@@ -261,7 +261,7 @@ def last_frames(folder: Path) -> list[np.ndarray]:
 def draw_names(folder: str) -> None:
     """Draw the last frame of each video in `drives`, beside an adaptation to the classes of `ROAD_COLORS`."""
     import crossfade as cf
-    from crossfade.visualization import fit, legend, overlay, stacked, strip
+    from crossfade.data.visualization import fit, legend, overlay, stacked, strip
 
     model = cf.load_model(folder)
     colors = np.array([ROAD_COLORS[name] for name in model.classes], np.uint8)
@@ -274,7 +274,7 @@ def draw_names(folder: str) -> None:
 
 def shoot_review(folder: str) -> None:
     """Take a screenshot of the page of `crossfade review`, with the answers that the folder has."""
-    from crossfade.adaptation.result import open_review
+    from crossfade.pipeline.adaptation.result import open_review
     from crossfade.review.pictures import read_pictures
     from crossfade.review.server import ReviewServer
 
@@ -284,7 +284,7 @@ def shoot_review(folder: str) -> None:
 
 def shoot_lesson(folder: str) -> None:
     """Take a screenshot of the page of `crossfade review --teach`."""
-    from crossfade.adaptation.teaching import open_lesson
+    from crossfade.pipeline.adaptation.teaching import open_lesson
     from crossfade.review.lesson_server import LessonServer
 
     _shoot_server(LessonServer(open_lesson(Path(folder))), "teach.jpg", 1200)

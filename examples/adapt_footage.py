@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import crossfade as cf
-from crossfade.adaptation.adapt import adapt_footage
+from crossfade.pipeline.adaptation.adapt import adapt_footage
 from crossfade.training.config import Runtime
 
 

@@ -9,8 +9,8 @@ from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place
 from crossfade.models.frame.base import upsample
-from crossfade.vote import CANDIDATES
-from crossfade.vote.base import Candidate
+from crossfade.teachers.vote import CANDIDATES
+from crossfade.teachers.vote.base import Candidate
 
 
 class MultiScale(Candidate):

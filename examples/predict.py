@@ -7,9 +7,9 @@ import sys
 from pathlib import Path
 
 import crossfade as cf
-from crossfade.data.video.reader import open_frames
-from crossfade.data.video.writer import VideoWriter
-from crossfade.visualization import overlay
+from crossfade.data.visualization import overlay
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
 
 
 def main(name: str, video: str, out: str) -> None:

@@ -16,8 +16,8 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from crossfade.data.video.writer import VideoWriter
-from crossfade.io.files import write_png
+from crossfade.core.files import write_png
+from crossfade.media.video.writer import VideoWriter
 
 SIZE, SPEED, RATE = (288, 384), 8, 12.0
 """The height and the width of a frame, the pixels that the belt moves from one to the next, and their rate."""

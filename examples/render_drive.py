@@ -7,8 +7,8 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from crossfade.data.video.writer import VideoWriter
-from crossfade.renderer.render import render_video
+from crossfade.datasets.renderer.render import render_video
+from crossfade.media.video.writer import VideoWriter
 
 SIZE, RATE = (384, 512), 12.0
 STREAKS = 350

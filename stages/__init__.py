@@ -17,13 +17,13 @@ from typing import TYPE_CHECKING, Any
 
 from crossfade.cli import command
 from crossfade.cli.options import add_runtime, at_least, runtime_of
-from crossfade.errors import UserError, unknown_name
+from crossfade.core.errors import UserError, unknown_name
 
 if sys.argv[0] == "-m":  # under `python -m stages.NAME`, the library is imported before `run` is called
     command.collect_garbage_rarely()
 
 if TYPE_CHECKING:
-    from crossfade.config.schema import Params
+    from crossfade.pipeline.config.schema import Params
     from crossfade.training.config import Runtime
 
 SECTION_OF_OPTION = {
@@ -123,7 +123,7 @@ def load(options: argparse.Namespace) -> "Params":
         UserError: the file is not valid, or it lacks an entry that an option names; or the library or paths.yaml
             has changed in a way that DVC could not know when it started this stage.
     """
-    from crossfade.config.schema import read_params
+    from crossfade.pipeline.config.schema import read_params
     from crossfade.pipeline.unrecorded_results import remove_recorded
     from crossfade.pipeline.versions import update_versions
     from crossfade.pipeline.workspace import Workspace

@@ -3,9 +3,9 @@
 import os
 from pathlib import Path
 
-from crossfade.config.schema import read_params
-from crossfade.device import choose_device
-from crossfade.io.files import read_note, write_json
+from crossfade.core.device import choose_device
+from crossfade.core.files import read_note, write_json
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.durations import missing_work
 from crossfade.pipeline.workspace import Workspace
 from stages.needs import speaks_for_stage

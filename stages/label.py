@@ -1,6 +1,6 @@
 """Write a teacher's pseudo-labels of the target → artifacts/pretrained/<pair>/seed-<n>/<teacher>.<network>.labels/."""
 
-from crossfade.config.schema import read_params
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.label import label
 from crossfade.pipeline.teach import are_learned
 from crossfade.pipeline.workspace import Workspace

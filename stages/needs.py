@@ -4,9 +4,9 @@ import os
 import tempfile
 from pathlib import Path
 
-from crossfade.config.schema import read_params
-from crossfade.data.room import MIN_ANNOUNCED, existing_parent
-from crossfade.io.files import read_note, write_json
+from crossfade.core.files import read_note, write_json
+from crossfade.core.room import MIN_ANNOUNCED, existing_parent
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.needs import LIBRARIES, Needs, computes_on_cpu
 from crossfade.pipeline.workspace import Workspace
 

@@ -1,8 +1,8 @@
 """Estimate the optical flow of one data set → artifacts/optical_flow/<data set>/."""
 
+from crossfade.core.device import choose_device
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest, are_stills
-from crossfade.device import choose_device
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, run
 from stages.needs import check_needs

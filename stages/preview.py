@@ -15,10 +15,10 @@ def main() -> None:
     out = Workspace().preview
     if out.exists():
         return
-    from crossfade.data.video.writer import VideoWriter
+    from crossfade.datasets.renderer.render import render_video
     from crossfade.inference.predict import FOLDER_RATE, Request, predict_video
+    from crossfade.media.video.writer import VideoWriter
     from crossfade.pipeline.named_models import load_named_model
-    from crossfade.renderer.render import render_video
 
     model = load_named_model("street-lite0")
     with TemporaryDirectory() as folder:

@@ -1,10 +1,10 @@
 """Print every domain pair's comparison table and the paths of its report: ``python -m stages.show``."""
 
-from crossfade.config.schema import read_params
-from crossfade.metrics.numbers import NUMBERS
+from crossfade.evaluation.metrics.numbers import NUMBERS
+from crossfade.evaluation.report import print_table
 from crossfade.pipeline.compare import read_comparison
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.workspace import Workspace
-from crossfade.report import print_table
 from stages import run
 
 

@@ -75,7 +75,7 @@ def tidy() -> Iterator[None]:
 @pytest.fixture(scope="module", autouse=True)
 def towns_once(request) -> Iterator[None]:
     """Build the town of a video once, which takes longer than drawing it; but anew in the tests of the renderer."""
-    from crossfade.renderer import render
+    from crossfade.datasets.renderer import render
 
     make_scene = render.make_scene
 
@@ -124,7 +124,7 @@ def report(tmp_path_factory) -> Path:
 @pytest.fixture(scope="session")
 def empty_database(common: Path) -> Path:
     """A database of MLflow without runs, which takes seconds to create; to be copied."""
-    from crossfade.tracking.database import create_database
+    from crossfade.training.tracking.database import create_database
 
     path = common / "mlflow.db"
     create_database(f"sqlite:///{path}")

@@ -16,14 +16,14 @@ from helpers.small_adaptation import make_distilled_small, small_model, small_pr
 import crossfade as cf
 from benchmarks import accuracy, domain_sets
 from benchmarks.rows import distilling, forgetting, retraining, trial, zero_shot
-from crossfade.adaptation import settings
 from crossfade.cli.main import main as crossfade
-from crossfade.config.students import ON_GPU, STUDENTS, TUNED
-from crossfade.data.images import read_label
-from crossfade.errors import UserError
-from crossfade.frozen.features import VARIABLE
-from crossfade.io.files import read_json, write_json, write_png
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, write_json, write_png
+from crossfade.media.images import read_label
+from crossfade.models.frozen.features import VARIABLE
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.adaptation import settings
+from crossfade.pipeline.config.students import ON_GPU, STUDENTS, TUNED
 from crossfade.teachers.encoded import build_network
 
 pytestmark = pytest.mark.slow

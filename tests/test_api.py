@@ -17,10 +17,10 @@ from test_smallest import SMALLEST
 
 import crossfade
 from crossfade import api
-from crossfade.data.video.reader import open_frames
-from crossfade.data.video.writer import VideoWriter
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.inference.enlarging import confidence_at, labels_at
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
 from crossfade.training.config import Runtime
 
 pytestmark = pytest.mark.slow
@@ -56,7 +56,9 @@ EXAMPLES = {
     "PredictedFrame.detections": api.PredictedFrame.detections,
 }
 EXAMPLES |= {name: getattr(api, name) for name in ("Trainer", "Model", "Evaluation")}
-del EXAMPLES["adapt"]  # it needs a video and a teacher, and runs in tests/adaptation/test_third_party_models.py
+del EXAMPLES[
+    "adapt"
+]  # it needs a video and a teacher, and runs in tests/pipeline/adaptation/test_third_party_models.py
 
 
 def test_import_loads_nothing_heavy():

@@ -83,7 +83,7 @@ program asks for it."""
 OUTSIDE = {
     "prefect": ("flows", "tasks"),
     "dvc": ("tasks", "stages"),
-    "mlflow": ("crossfade/tracking/", "tasks"),
+    "mlflow": ("crossfade/training/tracking/", "tasks"),
     "torch": ("crossfade", "stages", "tests", "benchmarks", "tasks/warm_server.py"),
 }
 """Which files may import a library; `flows` and `tasks` run where torch is not installed. The warm server is a program

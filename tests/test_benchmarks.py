@@ -19,8 +19,8 @@ from benchmarks.measure import cost
 from benchmarks.rows.boundary_iou import boundary_counts
 from benchmarks.rows.retraining import OVER_TIME, train_over_time, train_supervised
 from benchmarks.speed import gpu
-from crossfade.config.schema import read_params
 from crossfade.models.checkpoint_io import load_model
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
@@ -102,7 +102,9 @@ def test_each_way_to_retrain_a_result_gives_another_model(tmp_path, monkeypatch)
     write_pan(tmp_path / "pan.mp4", size)
     write_source(tmp_path / "sim", size)
     write_source(tmp_path / "few", size, count=1, width=4)
-    monkeypatch.setattr("crossfade.vote.count.Vote.weights", {"teacher": 1.0})  # untrained students find nothing
+    monkeypatch.setattr(
+        "crossfade.teachers.vote.count.Vote.weights", {"teacher": 1.0}
+    )  # untrained students find nothing
     options = {"classes": CLASSES, "source": tmp_path / "sim", "size": size, "steps": 4, "student": "dinov2-detail"}
     cf.adapt(tmp_path / "pan.mp4", out=result, **options)
     train_supervised(result, rows / "control", 0)

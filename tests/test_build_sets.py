@@ -8,8 +8,8 @@ from scipy.io import savemat
 from benchmarks.build_sets import desk, rooms
 from benchmarks.build_sets.__main__ import main
 from benchmarks.build_sets.frames import LabeledFrame
-from crossfade.errors import UserError
-from crossfade.io.files import write_json
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_json
 
 
 def save(path, pixels):

@@ -16,11 +16,11 @@ from helpers.toy_towns import SELF_TRAINING, TOWNS
 from sklearn.metrics import jaccard_score
 
 import crossfade
-from crossfade.config.extensions import _installed, import_extensions
-from crossfade.config.schema import check_params
-from crossfade.data.images import read_label
-from crossfade.errors import UserError
-from crossfade.metrics.base import Sample
+from crossfade.core.errors import UserError
+from crossfade.evaluation.metrics.base import Sample
+from crossfade.media.images import read_label
+from crossfade.pipeline.config.extensions import _installed, import_extensions
+from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime

@@ -18,9 +18,9 @@ from helpers.shallow import shorten_encoders, shorten_resnet, shortened
 from safetensors.torch import load_file
 
 from crossfade.cli.main import main
+from crossfade.core.files import read_json, sha256, write_png
 from crossfade.data.label_space import load_label_space
-from crossfade.io.files import read_json, sha256, write_png
-from crossfade.pretrained import IMPORTERS
+from crossfade.models.pretrained import IMPORTERS
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 SIZE = (64, 128)

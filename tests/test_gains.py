@@ -7,8 +7,8 @@ import pytest
 
 from benchmarks.gains import BLUE, LEFT, ORANGE, RIGHT, Outcome, main, plot, read_table, read_work
 from benchmarks.pairs import PAIRS
-from crossfade.errors import UserError
-from crossfade.io.files import write_json
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_json
 
 DOCS = Path(__file__).parents[1] / "docs"
 

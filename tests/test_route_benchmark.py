@@ -7,8 +7,8 @@ import pytest
 
 from benchmarks.domain_sets import LabeledSet
 from benchmarks.speed.route import EXPORT, INIT, measure
-from crossfade.errors import UserError
-from crossfade.io.files import write_png
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_png
 
 REPRO = """
 from pathlib import Path

@@ -3,8 +3,8 @@
 import numpy as np
 
 from benchmarks.showcase import VIDEOS, busiest, halve
-from crossfade.data.video.reader import open_frames
-from crossfade.data.video.writer import VideoWriter
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
 
 
 def write_video(file, frames):

@@ -66,16 +66,16 @@ SMALLEST = PARAMS | {
 
 EDITS = [
     ("paths.yaml", "plain: {}", "plain: {}   # rendered"),
-    ("crossfade/renderer/town.py", "\nimport", "\n# a comment\nimport"),
+    ("crossfade/datasets/renderer/town.py", "\nimport", "\n# a comment\nimport"),
     ("crossfade/methods/stcl.py", "\nimport", "\n# a comment\nimport"),
     ("crossfade/data/label_spaces/camvid11.json", '"classes":', '"classes"  :'),
-    ("crossfade/errors.py", "class UserError", "class AnotherError(Exception):\n    pass\n\n\nclass UserError"),
+    ("crossfade/core/errors.py", "class UserError", "class AnotherError(Exception):\n    pass\n\n\nclass UserError"),
     ("crossfade/training/config.py", "    deterministic: bool", "    another: int = 1\n    deterministic: bool"),
     ("crossfade/methods/stcl.py", '    name: Literal["stcl"]', '    another: int = 1\n    name: Literal["stcl"]'),
-    ("crossfade/optical_flow/config.py", "    spans: tuple", "    another: int = 1\n    spans: tuple"),
+    ("crossfade/media/optical_flow/config.py", "    spans: tuple", "    another: int = 1\n    spans: tuple"),
     ("crossfade/datasets/street/dataset.py", "    one_town: bool", "    another: int = 1\n    one_town: bool"),
     (
-        "crossfade/config/schema.py",
+        "crossfade/pipeline/config/schema.py",
         '    source_split: str = "train"',
         '    another: int = 1\n    source_split: str = "train"',
     ),
@@ -267,7 +267,7 @@ def test_the_whole_graph(clone, request):
     assert file.read_text() == fitted
 
     # A raised number repeats what depends on it; the first stage that runs notices it, too.
-    numbers = clone / "crossfade/versions.py"
+    numbers = clone / "crossfade/core/versions.py"
     numbers.write_text(re.sub(r"(?m)^RENDERER = \d+", "RENDERER = 1000", numbers.read_text()))
     failed = python("stages.compare", "--pair", "street", status=2, DVC_STAGE="compare@street")
     assert "start again to recompute everything that depends on it" in failed

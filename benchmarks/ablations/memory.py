@@ -25,20 +25,20 @@ import crossfade as cf
 from benchmarks.domain_sets import add_arguments
 from benchmarks.tables import kept, print_table, spread
 from benchmarks.video_sets import STREET, VIDEO_SETS, VideoSet
-from crossfade.adaptation.config import AdaptConfig
-from crossfade.adaptation.footage import FOOTAGE, video_number
-from crossfade.adaptation.layout import WORK
-from crossfade.adaptation.start import Start
 from crossfade.cli.command import run
+from crossfade.core.files import atomic_path
 from crossfade.data.dataset import Domain
 from crossfade.data.manifest import Manifest
-from crossfade.frozen.features import VARIABLE
-from crossfade.io.files import atomic_path
 from crossfade.methods.memory import TrainMemory, TrainMemoryConfig
+from crossfade.models.frozen.features import VARIABLE
 from crossfade.models.starting_weights import network_with_weights
 from crossfade.models.temporal import TemporalModuleConfig
 from crossfade.models.temporal.base import KeyFrameMemory
 from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.adaptation.config import AdaptConfig
+from crossfade.pipeline.adaptation.footage import FOOTAGE, video_number
+from crossfade.pipeline.adaptation.layout import WORK
+from crossfade.pipeline.adaptation.start import Start
 from crossfade.training.config import Runtime
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer

@@ -16,21 +16,21 @@ import crossfade as cf
 from benchmarks.domain_sets import LabeledSet
 from benchmarks.drives import CLASSES, PREDICTED, as_teacher
 from benchmarks.pairs import PAIRS
-from crossfade.adaptation.layout import model_folder
-from crossfade.config.students import FROZEN
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_path
+from crossfade.core.spacing import spread_evenly
 from crossfade.data.clip import IGNORE
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, fitted_size, frame_to_tensor, resize_labels
-from crossfade.data.images import image_size, read_label
 from crossfade.data.label_space import OWN, LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video
-from crossfade.data.spacing import spread_evenly
 from crossfade.datasets.street.towns import rendered_towns
-from crossfade.errors import UserError
-from crossfade.frozen.encoder import find_frozen_vit
-from crossfade.io.files import atomic_path
-from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.media.images import image_size, read_label
 from crossfade.models.checkpoint_io import Model
+from crossfade.models.frozen.encoder import find_frozen_vit
 from crossfade.models.starting_weights import with_classes
+from crossfade.pipeline.adaptation.layout import model_folder
+from crossfade.pipeline.config.students import FROZEN
 from crossfade.review.predictions import COMPARISON_SIZE
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.encoded import EncodedNetwork

@@ -24,19 +24,19 @@ from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.drives import as_domain
 from benchmarks.pairs import PAIRS
 from benchmarks.tables import kept, print_table
-from crossfade.adaptation.config import updated
-from crossfade.adaptation.settings import Given, resolve
-from crossfade.adaptation.start import Start
-from crossfade.adaptation.steps import Work
 from crossfade.cli.command import run
-from crossfade.config.students import FROZEN
+from crossfade.core.spacing import spread_evenly
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.rest import rest_class
-from crossfade.data.spacing import spread_evenly
-from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.footage.files import open_videos
-from crossfade.frozen.features import VARIABLE
-from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.media.video.sizes import usual_shape
 from crossfade.models.frame.base import best_classes, upsample
+from crossfade.models.frozen.features import VARIABLE
+from crossfade.pipeline.adaptation.config import updated
+from crossfade.pipeline.adaptation.settings import Given, resolve
+from crossfade.pipeline.adaptation.start import Start
+from crossfade.pipeline.adaptation.steps import Work
+from crossfade.pipeline.config.students import FROZEN
 from crossfade.teachers.rules import Rules
 from crossfade.teachers.teach import fit_teacher, load_fitted
 from crossfade.training.config import Runtime

@@ -30,20 +30,20 @@ from benchmarks.ablations.temporal_variants import (
 )
 from benchmarks.tables import kept, print_table, spread
 from crossfade.cli.command import run
-from crossfade.config.schema import Params, read_params
+from crossfade.core.errors import UserError
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain
 from crossfade.datasets import prepare_data_set
-from crossfade.errors import UserError
 from crossfade.evaluation.evaluator import Options, evaluate
-from crossfade.frozen.features import VARIABLE
-from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.metrics.numbers import NUMBERS
+from crossfade.evaluation.metrics.numbers import NUMBERS
+from crossfade.evaluation.report.figures import GRAY
 from crossfade.models.checkpoint_io import load_model, read_description
 from crossfade.models.frame.base import best_classes, upsample
+from crossfade.models.frozen.features import VARIABLE
 from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.config.schema import Params, read_params
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.workspace import Workspace
-from crossfade.report.figures import GRAY
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.teach import load_fitted
 

@@ -9,22 +9,22 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from crossfade.config.schema import Params
+from crossfade.core.files import write_png
 from crossfade.data.dataset import Domain, fitted_size
 from crossfade.data.estimate_optical_flow import estimate_data_set
-from crossfade.data.images import image_size, read_label
 from crossfade.data.label_space import IGNORE, load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.manifest_io import FRAMES
 from crossfade.datasets import prepare_data_set
-from crossfade.io.files import write_png
+from crossfade.media.images import image_size, read_label
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods.temporal_only import CachedOutputs
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput
 from crossfade.models.frame.merged_classes import UNKNOWN_CLASS_LOGIT
 from crossfade.models.temporal.base import Reading, Slot, TemporalModule
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.domain_pair import DomainPair
 
 CAR, OTHER = (load_label_space("camvid11").classes.index(name) for name in ("car", "building"))

@@ -23,27 +23,27 @@ from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.pairs import PAIRS
 from benchmarks.rows.trial import DEFAULT_MINUTES, Trial
 from benchmarks.tables import print_table
-from crossfade.adaptation.footage import thumbnail_of
-from crossfade.adaptation.layout import WORK, ResultWorkspace
-from crossfade.adaptation.params import NETWORK, PAIR, TEACHER
 from crossfade.cli.command import run
-from crossfade.config.presets import read_presets
-from crossfade.config.schema import FILE, read_params
-from crossfade.config.students import BUDGETS, STUDENTS
+from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, Place, resize_labels
-from crossfade.data.images import read_image, read_label
-from crossfade.data.thumbnails import thumbnail
-from crossfade.errors import UserError
-from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.media.images import read_image, read_label
+from crossfade.media.thumbnails import thumbnail
+from crossfade.pipeline.adaptation.footage import thumbnail_of
+from crossfade.pipeline.adaptation.layout import WORK, ResultWorkspace
+from crossfade.pipeline.adaptation.params import NETWORK, PAIR, TEACHER
 from crossfade.pipeline.candidates import Labeling, find_disputes
+from crossfade.pipeline.config.presets import read_presets
+from crossfade.pipeline.config.schema import FILE, read_params
+from crossfade.pipeline.config.students import BUDGETS, STUDENTS
 from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.teachers.answers.marks import pixel_at
 from crossfade.teachers.base import LabeledPoint
+from crossfade.teachers.vote.count import Vote
+from crossfade.teachers.vote.disputes import Disputes
+from crossfade.teachers.vote.doubts import open_doubts
 from crossfade.training.config import Runtime
-from crossfade.vote.count import Vote
-from crossfade.vote.disputes import Disputes
-from crossfade.vote.doubts import open_doubts
 
 CALIBRATED = {"prior_powers": read_presets()["adapt"]["tuned_student"]["teacher"]["vote"]["prior_powers"]}
 UNCALIBRATED = {"prior_powers": (0.0,), "false_likeness": -math.inf}

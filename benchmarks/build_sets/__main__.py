@@ -10,7 +10,7 @@ from benchmarks import build_sets
 from benchmarks.build_sets.frames import write_set
 from benchmarks.build_sets.sets import SETS, PublishedSet
 from crossfade.cli.command import run
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 
 def main(arguments: Sequence[str] | None = None) -> None:

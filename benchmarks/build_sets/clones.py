@@ -8,7 +8,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from zipfile import ZipFile
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 
 def files_in(clone: Path, pattern: str) -> list[Path]:

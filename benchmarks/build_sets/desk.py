@@ -10,9 +10,9 @@ from scipy.spatial.transform import Rotation
 
 from benchmarks.build_sets.clones import files_in
 from benchmarks.build_sets.frames import LabeledFrame, read_pixels, resized
+from crossfade.core.files import read_json
 from crossfade.data.label_space import IGNORE
-from crossfade.io.files import read_json
-from crossfade.renderer.raster import perspective, rasterize
+from crossfade.datasets.renderer.raster import perspective, rasterize
 
 OBJECTS = {
     1: "toy ape", 5: "watering can", 6: "toy cat", 8: "power drill", 9: "toy duck", 10: "egg box", 11: "glue bottle",

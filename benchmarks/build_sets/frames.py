@@ -10,9 +10,9 @@ import cv2
 import numpy as np
 from PIL import Image
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_folder, jpeg_bytes, png_bytes
 from crossfade.data.label_space import IGNORE
-from crossfade.errors import UserError
-from crossfade.io.files import atomic_folder, jpeg_bytes, png_bytes
 
 LONGEST_SIDE = 640
 Item = TypeVar("Item")

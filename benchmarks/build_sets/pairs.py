@@ -14,8 +14,8 @@ from PIL import Image
 
 from benchmarks.build_sets.clones import folder_at, numbered_files_in
 from benchmarks.build_sets.frames import LabeledFrame, averaged, distinct, read_pixels, thinned, thresholded
+from crossfade.core.files import read_json
 from crossfade.data.label_space import IGNORE
-from crossfade.io.files import read_json
 
 OCTA_RENDERS, OCTA_SIDE, OCTA_SUPERSAMPLING = 200, 304, 8
 OCTA_COMMIT = "cd0f1bb"

@@ -19,8 +19,8 @@ from benchmarks.build_sets.frames import (
     resized,
     thresholded,
 )
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import IGNORE, load_label_space
-from crossfade.errors import UserError
 
 NYU_STILLS = (
     750, 753, 757, 761, 764, 768, 772, 775, 779, 783, 787, 790, 794, 798, 801, 805, 809, 813, 817, 821, 1205, 1206,

@@ -10,18 +10,18 @@ from typing import Any
 
 import yaml
 
-from crossfade.adaptation.footage import FOOTAGE
-from crossfade.adaptation.layout import WORK, ResultWorkspace
-from crossfade.adaptation.params import PAIR
-from crossfade.config.presets import merged
-from crossfade.config.schema import FILE, read_params
-from crossfade.config.students import DISTILLED, SMALL_NETWORK
 from crossfade.data.clip import Clip
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
 from crossfade.methods.base import Method, StepOutput
 from crossfade.methods.components.mixing import class_mask, pick_classes, present_classes
 from crossfade.models.checkpoint_io import save_model
+from crossfade.pipeline.adaptation.footage import FOOTAGE
+from crossfade.pipeline.adaptation.layout import WORK, ResultWorkspace
+from crossfade.pipeline.adaptation.params import PAIR
+from crossfade.pipeline.config.presets import merged
+from crossfade.pipeline.config.schema import FILE, read_params
+from crossfade.pipeline.config.students import DISTILLED, SMALL_NETWORK
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.run import Run

@@ -7,10 +7,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import crossfade as cf
-from crossfade.adaptation.config import DEFAULT_MODEL, updated
-from crossfade.adaptation.settings import NO_SOURCE, Given, resolve
-from crossfade.adaptation.start import Start
-from crossfade.adaptation.steps import Work
+from crossfade.pipeline.adaptation.config import DEFAULT_MODEL, updated
+from crossfade.pipeline.adaptation.settings import NO_SOURCE, Given, resolve
+from crossfade.pipeline.adaptation.start import Start
+from crossfade.pipeline.adaptation.steps import Work
 from crossfade.training.config import Runtime
 
 PARTS = ("five_frames", "no_source", "no_optical_flow", "no_interpolation")

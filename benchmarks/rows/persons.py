@@ -6,10 +6,10 @@ from pathlib import Path
 import numpy as np
 
 from benchmarks.domain_sets import LabeledSet
-from crossfade.adaptation.config import AdaptConfig
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import resize_labels
-from crossfade.data.images import read_label
+from crossfade.media.images import read_label
+from crossfade.pipeline.adaptation.config import AdaptConfig
 from crossfade.teachers.answers.lesson import QUESTIONS_PER_FRAME, Lesson
 from crossfade.teachers.answers.questions import next_question
 

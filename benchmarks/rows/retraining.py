@@ -6,13 +6,6 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from crossfade.adaptation.config import updated
-from crossfade.adaptation.footage import FOOTAGE
-from crossfade.adaptation.layout import WORK, ResultWorkspace
-from crossfade.adaptation.params import NETWORK, PAIR, TEACHER
-from crossfade.config.presets import merged, preset
-from crossfade.config.schema import FILE, Params, Recipe, read_params
-from crossfade.config.students import ON_GPU, STUDENTS, TUNED, TUNED_CONTROL
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import Domain
 from crossfade.data.estimate_optical_flow import estimate_data_set
@@ -21,6 +14,13 @@ from crossfade.datasets import prepare_data_set
 from crossfade.datasets.source_folder import source_config
 from crossfade.methods import build_method, method_config
 from crossfade.models.checkpoint_io import load_model, save_model
+from crossfade.pipeline.adaptation.config import updated
+from crossfade.pipeline.adaptation.footage import FOOTAGE
+from crossfade.pipeline.adaptation.layout import WORK, ResultWorkspace
+from crossfade.pipeline.adaptation.params import NETWORK, PAIR, TEACHER
+from crossfade.pipeline.config.presets import merged, preset
+from crossfade.pipeline.config.schema import FILE, Params, Recipe, read_params
+from crossfade.pipeline.config.students import ON_GPU, STUDENTS, TUNED, TUNED_CONTROL
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.label import label

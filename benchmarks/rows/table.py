@@ -21,13 +21,13 @@ from benchmarks.rows.warping import REACH, warped
 from benchmarks.rows.zero_shot import read_names
 from benchmarks.tables import kept
 from crossfade import load_model, predict
-from crossfade.adaptation.layout import model_folder
-from crossfade.adaptation.pick import pick_frames
-from crossfade.adaptation.teaching import open_lesson
-from crossfade.config.students import WITH_DETAIL
-from crossfade.data.images import read_image
-from crossfade.data.spacing import spread_evenly
-from crossfade.io.files import write_json, write_png
+from crossfade.core.files import write_json, write_png
+from crossfade.core.spacing import spread_evenly
+from crossfade.media.images import read_image
+from crossfade.pipeline.adaptation.layout import model_folder
+from crossfade.pipeline.adaptation.pick import pick_frames
+from crossfade.pipeline.adaptation.teaching import open_lesson
+from crossfade.pipeline.config.students import WITH_DETAIL
 
 ANSWERS = 40
 BUNDLED = ("street-lite0", "street-dinov2", "street-dinov2-base")

@@ -21,18 +21,18 @@ from benchmarks import drives
 from benchmarks.domain_sets import MOVING, LabeledSet
 from benchmarks.pairs import PAIRS, Pair
 from benchmarks.rows.boundary_iou import boundary_counts
-from crossfade import visualization
-from crossfade.config.students import BUDGETS
-from crossfade.data.images import read_image, read_label
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, write_png
+from crossfade.core.spacing import spread_evenly
+from crossfade.data import visualization
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.label_space import OWN
-from crossfade.data.spacing import spread_evenly
-from crossfade.errors import UserError
+from crossfade.evaluation.metrics.temporal_consistency import count_agreement
 from crossfade.inference.stream import estimated_optical_flow
-from crossfade.io.files import read_json, write_png
 from crossfade.labels.classes.class_list import typed_classes
-from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.metrics.temporal_consistency import count_agreement
-from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.media.images import read_image, read_label
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.pipeline.config.students import BUDGETS
 
 MAX_SCORED, SHOWN, DEFAULT_MINUTES = 50, 3, 3.0
 Result = dict[str, Any]

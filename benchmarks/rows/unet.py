@@ -15,19 +15,19 @@ import torch
 from numpy.typing import NDArray
 
 from benchmarks.domain_sets import LabeledSet
-from crossfade.config.presets import preset
 from crossfade.data.clip import IGNORE, Clip
 from crossfade.data.dataset import fitted_size, frame_to_tensor, resize_frame, resize_labels
-from crossfade.data.images import read_image, read_label
 from crossfade.data.sampler import collate
 from crossfade.data.transforms.crop import crop_randomly
 from crossfade.data.transforms.geometric import geometric
 from crossfade.data.transforms.photometric import photometric
 from crossfade.inference.enlarging import labels_at
-from crossfade.losses.cross_entropy import balanced_weights, cross_entropy
-from crossfade.losses.dice import dice_loss
+from crossfade.media.images import read_image, read_label
 from crossfade.methods.components.mic_parts import rare_class_weights
 from crossfade.methods.supervised import SupervisedConfig
+from crossfade.models.losses.cross_entropy import balanced_weights, cross_entropy
+from crossfade.models.losses.dice import dice_loss
+from crossfade.pipeline.config.presets import preset
 
 BATCH, CROP, LR, ENCODER_LR, WARMUP = 4, 160, 2e-3, 3e-4, 0.03
 SCENE_SIZE, SCENE_ENCODER_LR = (192, 256), 5e-5

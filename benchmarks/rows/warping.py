@@ -7,8 +7,8 @@ import torch
 
 from crossfade.data.clip import IGNORE
 from crossfade.inference.stream import estimated_optical_flow
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.warp import warp_labels
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.warp import warp_labels
 from crossfade.teachers.label import MIN_TRACKED_SHARE
 
 REACH = 3

@@ -7,10 +7,10 @@ import numpy as np
 import torch
 
 from benchmarks.drives import as_domain
-from crossfade.config.students import FROZEN
 from crossfade.data.label_space import OWN
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.models.frame.base import best_classes, upsample
+from crossfade.pipeline.config.students import FROZEN
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.encoded import EncodedNetwork, build_network
 from crossfade.teachers.foundation_options import FoundationOptions

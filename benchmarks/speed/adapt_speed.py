@@ -26,9 +26,9 @@ from benchmarks.drives import PREDICTED, SCORED, Drive, score
 from benchmarks.measure import median_and_range
 from benchmarks.tables import print_table
 from crossfade.cli.command import run
-from crossfade.data.spacing import spread_evenly
-from crossfade.frozen.encoder import frozen_vit
-from crossfade.frozen.precision import Precision, ReducedEncoder
+from crossfade.core.spacing import spread_evenly
+from crossfade.models.frozen.encoder import frozen_vit
+from crossfade.models.frozen.precision import Precision, ReducedEncoder
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.foundation import FoundationTeacher

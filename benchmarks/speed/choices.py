@@ -23,12 +23,12 @@ from benchmarks.measure import median_and_range
 from benchmarks.tables import kept, print_table
 from benchmarks.video_sets import VIDEO_SETS, VideoSet
 from crossfade.cli.command import keep_freed_memory, run
-from crossfade.config.students import LITE
-from crossfade.frozen.features import VARIABLE
 from crossfade.inference.export import export
 from crossfade.inference.exported import load_exported
 from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.predict import Request, predict_video
+from crossfade.models.frozen.features import VARIABLE
+from crossfade.pipeline.config.students import LITE
 from crossfade.pipeline.result_teacher import key_frame_teacher
 
 RUNS = 3

@@ -18,17 +18,17 @@ import numpy as np
 import psutil
 
 from crossfade.data import dataset as dataset_module
-from crossfade.data.acquire.archive import open_archive
-from crossfade.data.acquire.extract import extract_members
-from crossfade.data.acquire.select import select_members
 from crossfade.data.clip import Clip
 from crossfade.data.dataset import ClipDataset, Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video, optical_flow_file
 from crossfade.data.sampler import StepSampler, batches
 from crossfade.data.shards import write_shards
+from crossfade.datasets.acquire.archive import open_archive
+from crossfade.datasets.acquire.extract import extract_members
+from crossfade.datasets.acquire.select import select_members
 from crossfade.datasets.cityscapes import CITYSCAPES, CityscapesConfig
-from crossfade.optical_flow.archive import OpticalFlowWriter
+from crossfade.media.optical_flow.archive import OpticalFlowWriter
 
 SNIPPETS, FRAMES = 60, 30
 SIZE, SMALL = (1024, 2048), (512, 1024)

@@ -26,11 +26,11 @@ from benchmarks.measure import median_and_range
 from benchmarks.rows.trial import run_crossfade
 from benchmarks.tables import kept, print_table
 from benchmarks.video_sets import BY_NAMES, VideoSet
-from crossfade.adaptation.result import is_result
 from crossfade.cli.command import run
 from crossfade.data.clip import IGNORE
-from crossfade.data.images import read_label
-from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.data.confusion import ConfusionMatrix
+from crossfade.media.images import read_label
+from crossfade.pipeline.adaptation.result import is_result
 
 ROWS = BEFORE, DEFAULT, EVERY_FRAME = "before", "default", "--no-memory"
 

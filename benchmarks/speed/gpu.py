@@ -26,29 +26,29 @@ import cv2
 import numpy as np
 import torch
 
-from crossfade.config.presets import preset, resolved_network
-from crossfade.config.schema import Network
-from crossfade.config.students import ON_GPU, TUNED, Student
+from crossfade.core.cores import MAX_LOADERS, available_cores
+from crossfade.core.device import choose_device, device_name
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.sampler import collate
-from crossfade.device import choose_device, device_name
-from crossfade.io.cores import MAX_LOADERS, available_cores
+from crossfade.datasets.renderer.render import render_video
+from crossfade.media.optical_flow.archive import OpticalFlowWriter
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.estimators import build_estimator
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods import build_method, method_config
 from crossfade.methods.base import Method
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.archive import OpticalFlowWriter
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.estimators import build_estimator
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.renderer.render import render_video
-from crossfade.tracking.base import NoTracker
+from crossfade.pipeline.config.presets import preset, resolved_network
+from crossfade.pipeline.config.schema import Network
+from crossfade.pipeline.config.students import ON_GPU, TUNED, Student
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains, dataset_for, with_pseudo_labels
 from crossfade.training.optim import OptimizerConfig, build_optimizer
+from crossfade.training.tracking.base import NoTracker
 from crossfade.training.trainer import Trainer
 
 LABELS = load_label_space("cityscapes19")

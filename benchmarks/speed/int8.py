@@ -24,9 +24,9 @@ from benchmarks.measure import median_and_range
 from benchmarks.tables import print_table
 from crossfade.cli.command import keep_freed_memory
 from crossfade.data.dataset import frame_to_tensor
-from crossfade.data.images import read_image
-from crossfade.frozen.precision import Precision, reduce_linear_layers
+from crossfade.media.images import read_image
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
+from crossfade.models.frozen.precision import Precision, reduce_linear_layers
 
 RUNS = 3
 Encode = Callable[[Tensor], Tensor]

@@ -17,12 +17,12 @@ from typing import Any
 import torch
 
 from benchmarks.measure import Cost, compared, cost
+from crossfade.core.device import choose_device
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_json
 from crossfade.data.dataset import Domain
-from crossfade.device import choose_device
-from crossfade.errors import UserError
 from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import DISTANCES, accuracy_by_distance, scheduled
-from crossfade.io.files import write_json
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig

@@ -29,21 +29,21 @@ import numpy as np
 
 from benchmarks.measure import compared, cost, median_and_range
 from benchmarks.tables import print_table
-from crossfade import visualization
 from crossfade.cli.command import keep_freed_memory
+from crossfade.core.threads import prefetched
+from crossfade.data import visualization
 from crossfade.data.dataset import fitted_size
-from crossfade.data.video.writer import VideoWriter
+from crossfade.datasets.renderer.render import render_video
 from crossfade.inference.export import export, with_onnx_runtime
 from crossfade.inference.exported import load_exported
 from crossfade.inference.predict import Request, predict_video
 from crossfade.inference.runner import frame_logits
 from crossfade.inference.runtimes import missing_packages
 from crossfade.inference.stream import optical_flow_for, prepared, stream
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.base import upsample
 from crossfade.pipeline.named_models import load_named_model
-from crossfade.renderer.render import render_video
-from crossfade.threads import prefetched
 
 SIZE, SHOWN = (288, 384), (720, 1280)
 FRAMES, RATE = 12, 30

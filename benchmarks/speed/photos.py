@@ -18,8 +18,8 @@ import numpy as np
 from benchmarks.speed.adapt_speed import PROJECT, measured
 from benchmarks.tables import print_table
 from crossfade.cli.command import run
-from crossfade.data.video.reader import open_frames
-from crossfade.io.files import jpeg_bytes
+from crossfade.core.files import jpeg_bytes
+from crossfade.media.video.reader import open_frames
 
 SIZE, IN_FOLDER = (1600, 1200), 50
 COMMANDS = {

@@ -31,11 +31,10 @@ from benchmarks.measure import cost, median_and_range
 from benchmarks.speed.paired import HEADER, paired_rows, peer_commands, predicting
 from benchmarks.speed.realtime import RUNTIMES, exported
 from benchmarks.tables import print_table
-from crossfade import visualization
 from crossfade.cli.command import keep_freed_memory
+from crossfade.core.threads import most_workers, parallel_map
+from crossfade.data import visualization
 from crossfade.data.dataset import fitted_size
-from crossfade.data.video.reader import open_frames
-from crossfade.data.video.writer import VideoWriter
 from crossfade.inference.averaging import ONCE
 from crossfade.inference.enlarging import label_map
 from crossfade.inference.export import runner_for
@@ -45,8 +44,9 @@ from crossfade.inference.runner import Inputs, Runner, frame_logits
 from crossfade.inference.runtimes import NAMES
 from crossfade.inference.steady import SteadyStream
 from crossfade.inference.stream import prepared
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import Model
-from crossfade.threads import most_workers, parallel_map
 
 SHOWN, RATE = (540, 960), 30
 RUNS, FRAMES = 5, 90

@@ -26,13 +26,13 @@ import crossfade as cf
 from benchmarks.drives import Drive, as_teacher, scores
 from benchmarks.tables import print_table
 from crossfade.data.dataset import frame_to_tensor
-from crossfade.data.video.reader import open_frames
 from crossfade.inference.enlarging import label_map
 from crossfade.inference.export import export
 from crossfade.inference.exported import load_exported
 from crossfade.inference.graphs import Run
 from crossfade.inference.quantize import quantize
 from crossfade.inference.runtimes import NAMES, load_onnx, missing_packages
+from crossfade.media.video.reader import open_frames
 from crossfade.models.checkpoint_io import Model
 
 SIZE = (480, 640)

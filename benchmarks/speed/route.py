@@ -24,8 +24,8 @@ from benchmarks.pairs import PAIRS
 from benchmarks.speed.paired import CHECKOUT
 from benchmarks.tables import kept, print_table
 from crossfade.cli.command import run
-from crossfade.errors import UserError
-from crossfade.io.files import read_json, write_png
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, write_png
 
 INIT = "init mine --source sim --target footage --target-labels annotations --lean --distill"
 EXPORT = "export own/distilled/seed-0 --out ../fast.onnx"

@@ -23,16 +23,16 @@ import yaml
 from dvc.repo import Repo
 
 from benchmarks.speed.data import cpu, picture
-from crossfade.config.experiments import experiment_text
-from crossfade.config.load import parse
-from crossfade.config.project import create_project
-from crossfade.config.schema import read_params
+from crossfade.core.files import write_png
+from crossfade.core.progress import readable
+from crossfade.core.yaml_files import parse
 from crossfade.data import dataset
-from crossfade.io.files import write_png
+from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.project import create_project
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.needs import Needs, computes_on_cpu
 from crossfade.pipeline.workspace import Workspace
-from crossfade.progress import readable
 from stages.needs import folder_of_copies
 
 NAME = "viper_cityscapes_dinov2"

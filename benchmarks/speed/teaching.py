@@ -16,8 +16,8 @@ from pathlib import Path
 from statistics import median
 
 from benchmarks.tables import print_table
-from crossfade.adaptation.teaching import open_lesson
 from crossfade.cli.command import run
+from crossfade.pipeline.adaptation.teaching import open_lesson
 from crossfade.review.lesson_server import LessonServer
 from crossfade.teachers.answers.lesson import Lesson
 

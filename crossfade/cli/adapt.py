@@ -16,11 +16,11 @@ from crossfade.cli.options import (
     one_of,
     runtime_of,
 )
-from crossfade.config.students import STUDENTS
-from crossfade.io.cores import spin_on_idle_cores
+from crossfade.core.cores import spin_on_idle_cores
+from crossfade.pipeline.config.students import STUDENTS
 
 if TYPE_CHECKING:
-    from crossfade.adaptation.adapt import Adapted
+    from crossfade.pipeline.adaptation.adapt import Adapted
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -76,7 +76,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def main(options: argparse.Namespace) -> int:
     """Adapt, write the model folder and a page about it, and print which model it holds, why, and what changed."""
     spin_on_idle_cores()
-    from crossfade.adaptation.adapt import adapt_footage
+    from crossfade.pipeline.adaptation.adapt import adapt_footage
 
     result = adapt_footage(
         options.videos,
@@ -104,10 +104,10 @@ def main(options: argparse.Namespace) -> int:
 
 def print_result(result: "Adapted") -> None:
     """Print how the adapted model compares, which model the folder holds, and what to do next."""
-    from crossfade.adaptation.layout import model_folder
-    from crossfade.adaptation.report import Report
-    from crossfade.config.load import FILE
+    from crossfade.core.yaml_files import FILE
     from crossfade.labels.matches import counted
+    from crossfade.pipeline.adaptation.layout import model_folder
+    from crossfade.pipeline.adaptation.report import Report
 
     findings = Report.read(result.model).findings
     for line in columns([("percent", *findings.header), *findings.rows()]):

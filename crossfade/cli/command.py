@@ -15,8 +15,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from types import FrameType
 
-from crossfade.errors import OutputFormatter, UserError, exit_status, message_for, without_credentials
-from crossfade.io.environment import check_system, connect_directly_to_this_machine
+from crossfade.core.environment import check_system, connect_directly_to_this_machine
+from crossfade.core.errors import OutputFormatter, UserError, exit_status, message_for, without_credentials
 
 _STDOUT = 1  # the standard output
 _GC_THRESHOLD = 50_000  # between two runs of the cyclic garbage collector

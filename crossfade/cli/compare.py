@@ -10,9 +10,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Write the reports and print their tables."""
-    from crossfade.config.schema import read_params
-    from crossfade.errors import unknown_name
+    from crossfade.core.errors import unknown_name
     from crossfade.pipeline.compare import compare_pair
+    from crossfade.pipeline.config.schema import read_params
     from crossfade.pipeline.workspace import Workspace
 
     params = read_params()

@@ -4,9 +4,9 @@ import argparse
 from pathlib import Path
 
 from crossfade.cli.options import a_path
-from crossfade.errors import UserError
-from crossfade.io.files import read_json, write_png
-from crossfade.io.outputs import check_file
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, write_png
+from crossfade.core.outputs import check_file
 
 DECODED_FRAMES = 200
 """Number of frames of each domain that are decoded without --all."""
@@ -26,7 +26,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Print problems and their solutions, and write a preview image of the data; return 1 if there are errors."""
-    from crossfade.config.schema import read_params
+    from crossfade.pipeline.config.schema import read_params
     from crossfade.pipeline.doctor import examine
     from crossfade.pipeline.workspace import Workspace
 
@@ -61,7 +61,7 @@ def _check_sheet(sheet: Path | None, pairs: int) -> None:
 
 def _check_device() -> int:
     """Print the device that trainings on this machine would use; return 1 if torch cannot use it, and otherwise 0."""
-    from crossfade.device import choose_device, device_name
+    from crossfade.core.device import choose_device, device_name
 
     try:
         print(f"device: {device_name(choose_device())}")

@@ -15,8 +15,8 @@ from crossfade.cli.options import (
     read_model_folders,
     read_models,
 )
-from crossfade.errors import UserError
-from crossfade.io.outputs import check_file, check_folder
+from crossfade.core.errors import UserError
+from crossfade.core.outputs import check_file, check_folder
 
 if TYPE_CHECKING:
     from crossfade.evaluation.labeled_frames import LabeledFrames
@@ -53,8 +53,8 @@ def main(options: argparse.Namespace) -> int:
         check_folder(options.out)
     if options.json is not None:
         check_file(options.json)
+    from crossfade.core.files import write_json
     from crossfade.evaluation.difference import difference, sentence
-    from crossfade.io.files import write_json
 
     names = [options.model] if options.beside is None else [options.model, options.beside]
     labeled = None
@@ -89,7 +89,7 @@ def main(options: argparse.Namespace) -> int:
 
 def _evaluate_on_frames(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[Evaluation], LabeledFrames]":
     """Print how the user's frames and labels are interpreted, and evaluate models on them."""
-    from crossfade.device import choose_device
+    from crossfade.core.device import choose_device
     from crossfade.evaluation.labeled_frames import find_labeled_frames
     from crossfade.pipeline.evaluate import score_labeled
 
@@ -104,10 +104,10 @@ def _evaluate_on_frames(options: argparse.Namespace, names: Sequence[str]) -> "t
 
 def _write_sheet(labeled: "LabeledFrames", folder: Path) -> None:
     """Write an image of sample frames with their labels; an unwritable folder only causes a notice."""
-    from crossfade.adaptation.layout import WORK
-    from crossfade.config.load import FILE
-    from crossfade.io.files import write_png
+    from crossfade.core.files import write_png
+    from crossfade.core.yaml_files import FILE
     from crossfade.labels.overview import SHEET
+    from crossfade.pipeline.adaptation.layout import WORK
 
     has_own = (folder / FILE).is_file() or (folder / WORK).is_dir()  # a project, or a result of `adapt`
     file = folder / (f"evaluated_{SHEET}" if has_own else SHEET)
@@ -121,7 +121,7 @@ def _write_sheet(labeled: "LabeledFrames", folder: Path) -> None:
 
 def _evaluate_on_pair(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[Evaluation], Sequence[str]]":
     """Score models on a pair, and return the results and the classes that are not scored."""
-    from crossfade.config.schema import read_params
+    from crossfade.pipeline.config.schema import read_params
     from crossfade.pipeline.evaluate import score_folder
     from crossfade.pipeline.workspace import Workspace
 
@@ -136,7 +136,7 @@ def _evaluate_on_pair(options: argparse.Namespace, names: Sequence[str]) -> "tup
 
 def _summary(title: str, results: Sequence[Mapping[str, Any]], unscored: Sequence[str]) -> Iterable[str]:
     """Yield the lines to print: every metric that a table of the report would show, and the IoU of each class."""
-    from crossfade.metrics.numbers import NUMBERS
+    from crossfade.evaluation.metrics.numbers import NUMBERS
 
     numbers, checkpoint = results[0], results[0]["checkpoint"]
     origin = f" ({checkpoint['which']}, {checkpoint['rule']})" if checkpoint and len(results) == 1 else ""

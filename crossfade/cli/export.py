@@ -6,7 +6,7 @@ from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
 from crossfade.cli.options import a_path, add_model_options, one_of, read_model_folders, read_models
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 if TYPE_CHECKING:
     from crossfade.inference.export import Exported
@@ -102,8 +102,8 @@ def _input_size(model: "Model", exported: "Exported", chosen: bool) -> str:
 
 def _write_halved(model: Path, out: Path, with_encoder: bool) -> None:
     """Replace the model in `out` by a copy of `model` in half precision; whatever else `out` holds stays."""
-    from crossfade.data.folders import is_hidden
-    from crossfade.io.results import locked, replacing
+    from crossfade.core.results import locked, replacing
+    from crossfade.media.folders import is_hidden
     from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, check_model_folder, halve_model
 
     if out.is_file():

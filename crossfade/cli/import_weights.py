@@ -7,7 +7,7 @@ from crossfade.cli.options import a_path, at_least
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade import-weights`."""
-    from crossfade.pretrained import IMPORTERS
+    from crossfade.models.pretrained import IMPORTERS
 
     parser.add_argument("system", metavar="SYSTEM", help=f"the method that published it: {', '.join(IMPORTERS)}")
     parser.add_argument("file", type=a_path, metavar="FILE", help="the checkpoint as it was downloaded (.pth)")
@@ -22,8 +22,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Write the model folder and print what it holds."""
-    from crossfade.pretrained import IMPORTERS
-    from crossfade.pretrained.convert import import_weights
+    from crossfade.models.pretrained import IMPORTERS
+    from crossfade.models.pretrained.convert import import_weights
 
     size = None if options.size is None else (options.size[0], options.size[1])
     imported = import_weights(options.system, options.file, options.out, options.label_space, size)

@@ -6,10 +6,10 @@ from shlex import quote
 from typing import TYPE_CHECKING, Literal
 
 from crossfade.cli.options import Single, a_path, add_budget
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 if TYPE_CHECKING:
-    from crossfade.adaptation.init_experiment import Experiment
+    from crossfade.pipeline.adaptation.init_experiment import Experiment
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -48,9 +48,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Write the project's files and print what was found in the data and which command comes next."""
-    from crossfade.config.paths import FILE, Paths, write_paths
-    from crossfade.config.project import create_project
     from crossfade.datasets.places import within_project
+    from crossfade.pipeline.config.paths import FILE, Paths, write_paths
+    from crossfade.pipeline.config.project import create_project
     from crossfade.pipeline.versions import update_versions
     from crossfade.pipeline.workspace import Workspace
 
@@ -59,7 +59,7 @@ def main(options: argparse.Namespace) -> int:
         own = _plan(options)
         text, paths = own.text, {key: within_project(entry, options.folder) for key, entry in own.paths.items()}
     if options.result is not None:
-        from crossfade.adaptation.params import project_from
+        from crossfade.pipeline.adaptation.params import project_from
 
         files = project_from(options.result, options.folder)
     else:
@@ -71,7 +71,7 @@ def main(options: argparse.Namespace) -> int:
     content = "for your data" if is_own else f"the experiment {name}"
     print(f"{options.folder}: {len(files)} files, params.yaml is {content}")
     if own is not None:
-        from crossfade.io.files import write_png
+        from crossfade.core.files import write_png
         from crossfade.labels.overview import SHEET
 
         write_png(options.folder / SHEET, own.sheet)
@@ -86,8 +86,8 @@ def main(options: argparse.Namespace) -> int:
 
 def _plan(options: argparse.Namespace) -> "Experiment":
     """Plan the experiment for the user's own data, check the labels, and print what was found."""
-    from crossfade.adaptation.init_experiment import Side, plan_experiment
     from crossfade.evaluation.label_check import check_domains
+    from crossfade.pipeline.adaptation.init_experiment import Side, plan_experiment
     from crossfade.pipeline.named_models import load_named_model
 
     labels: Path | Literal[False] | None = False if str(options.target_labels) == "none" else options.target_labels
@@ -104,7 +104,7 @@ def _plan(options: argparse.Namespace) -> "Experiment":
 
 def _uses_own_data(options: argparse.Namespace) -> bool:
     """Tell whether the project is for data of the user's own; UserError for options that do not go together."""
-    from crossfade.config.experiments import DEFAULT
+    from crossfade.pipeline.config.experiments import DEFAULT
 
     keys = ("source", "target", "classes", "source_labels", "target_labels", "target_classes", "labels", "budget")
     given = options.lean or options.distill or any(getattr(options, key) for key in keys)

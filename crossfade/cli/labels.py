@@ -21,7 +21,7 @@ def main(options: argparse.Namespace) -> int:
     from rich.markup import escape
     from rich.table import Table
 
-    from crossfade.config.load import FILE
+    from crossfade.core.yaml_files import FILE
     from crossfade.data.label_space import IGNORE, OWN, label_space_names
     from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES, ClassList, find_classes, find_label_space
 
@@ -38,7 +38,7 @@ def main(options: argparse.Namespace) -> int:
         and Path(options.name).suffix.lower() not in CLASS_LIST_SUFFIXES
         and FILE.is_file()
     ):
-        from crossfade.config.schema import read_params
+        from crossfade.pipeline.config.schema import read_params
 
         own = read_params().label_spaces
     space = find_label_space(options.name, own)

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any, NoReturn, final
 
 from crossfade.cli import command
-from crossfade.errors import UserError, unknown_name
-from crossfade.legacy.renamed import present_words
+from crossfade.core.errors import UserError, unknown_name
+from crossfade.core.migrations.keys import present_words
 
 
 @dataclass(frozen=True)

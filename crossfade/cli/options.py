@@ -8,10 +8,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, overload
 
-from crossfade.config.students import BUDGETS
-from crossfade.errors import unknown_name
-from crossfade.io.cores import MAX_LOADERS, available_cores
-from crossfade.io.files import expanded
+from crossfade.core.cores import MAX_LOADERS, available_cores
+from crossfade.core.errors import unknown_name
+from crossfade.core.files import expanded
+from crossfade.pipeline.config.students import BUDGETS
 
 if TYPE_CHECKING:
     from crossfade.models.checkpoint_io import Model
@@ -201,7 +201,7 @@ def runtime_of(options: argparse.Namespace) -> "Runtime":
     On GPUs, the workers are divided among the training processes on this machine, and between the source and the
     target, each of which gets at most `MAX_LOADERS`.
     """
-    from crossfade.device import choose_device
+    from crossfade.core.device import choose_device
     from crossfade.training.config import Runtime
 
     if choose_device(options.device).type == "cpu" or options.workers == 0:

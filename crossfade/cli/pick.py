@@ -16,8 +16,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Write the frames with the teacher's masks, list them, and say how to open them in each tool."""
-    from crossfade.adaptation.pick import is_project, write_picked
     from crossfade.labels.exports.tasks import CVAT, IMAGES, LABEL_STUDIO
+    from crossfade.pipeline.adaptation.pick import is_project, write_picked
 
     out = options.out
     frames = write_picked(options.result, options.frames, out, options.device)

@@ -18,8 +18,8 @@ from crossfade.cli.options import (
     one_of,
     read_models,
 )
-from crossfade.data.video.addresses import PIPE, parse_input, parse_output, shown
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.media.video.addresses import PIPE, parse_input, parse_output, shown
 
 if TYPE_CHECKING:
     from crossfade.inference.request import Request, Summary
@@ -89,13 +89,13 @@ def main(options: argparse.Namespace) -> int:
 
 def request_of(options: argparse.Namespace) -> "Request":
     """Load the models, and collect what the options ask for."""
-    from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS
-    from crossfade.data.video.selection import Selection
+    from crossfade.core.validation import validated
     from crossfade.inference.averaging import AveragingConfig
     from crossfade.inference.outputs.coco import MIN_AREA
     from crossfade.inference.request import Request
+    from crossfade.media.video.live import DEFAULT_RECONNECT_SECONDS
+    from crossfade.media.video.selection import Selection
     from crossfade.pipeline.result_teacher import key_frame_teacher
-    from crossfade.validation import validated
 
     if options.min_area is not None and options.coco is None:
         raise UserError("--min-area applies to --coco alone, and masks stay exact: leave it out")

@@ -13,12 +13,12 @@ from typing import Any
 
 from crossfade.cli.main import verb_parser
 from crossfade.cli.predict import print_summary, request_of
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_folder, read_json, write_json
 from crossfade.inference.inputs import Input, open_inputs
 from crossfade.inference.predict import Jobs
 from crossfade.inference.request import Request
-from crossfade.io.files import atomic_folder, read_json, write_json
-from crossfade.tracking.registry import MODEL_URI_PREFIXES, download_model
+from crossfade.training.tracking.registry import MODEL_URI_PREFIXES, download_model
 
 PLAN = "plan.json"
 

@@ -14,8 +14,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Register the model, make it the champion if it is better, and print the decision and its reason."""
-    from crossfade.adaptation.promote import promote
-    from crossfade.config.schema import read_params
+    from crossfade.pipeline.adaptation.promote import promote
+    from crossfade.pipeline.config.schema import read_params
     from crossfade.pipeline.versions import update_versions
     from crossfade.pipeline.workspace import Workspace
 

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from crossfade.cli.options import a_path, add_device, add_model_options, at_least, one_of, read_models
-from crossfade.errors import UserError
-from crossfade.io.files import expanded
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded
 
 if TYPE_CHECKING:
     from crossfade.review.predictions import Predictions
@@ -46,7 +46,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Serve the review page until the user finishes or presses Ctrl-C, then report which model the answers favor."""
-    from crossfade.adaptation.result import is_result, keep_model, open_review, take_review
+    from crossfade.pipeline.adaptation.result import is_result, keep_model, open_review, take_review
     from crossfade.review.pictures import read_pictures
     from crossfade.review.server import ReviewServer
     from crossfade.review.session import Review
@@ -109,10 +109,10 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
 
     `result` is the folder MODEL if it is an output of `crossfade adapt`, and otherwise None.
     """
-    from crossfade.adaptation.result import compared_folders, is_result
-    from crossfade.data.folders import is_hidden
-    from crossfade.data.video.moments import spread_moments
     from crossfade.datasets.footage.files import open_videos
+    from crossfade.media.folders import is_hidden
+    from crossfade.media.video.moments import spread_moments
+    from crossfade.pipeline.adaptation.result import compared_folders, is_result
     from crossfade.review.pictures import present_moments
     from crossfade.review.predictions import PREDICTIONS, Predictions, predict_both
     from crossfade.review.session import continued
@@ -141,11 +141,11 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
 
 def _teach(folder: Path, options: argparse.Namespace) -> int:
     """Serve a lesson for the teacher of a result, and adapt again if the user finishes it."""
-    from crossfade.adaptation.arguments import recorded_arguments
-    from crossfade.adaptation.footage import present_videos
-    from crossfade.adaptation.teaching import adapt_again, has_learned, open_lesson
     from crossfade.cli.adapt import print_result
-    from crossfade.io.cores import available_cores
+    from crossfade.core.cores import available_cores
+    from crossfade.pipeline.adaptation.arguments import recorded_arguments
+    from crossfade.pipeline.adaptation.footage import present_videos
+    from crossfade.pipeline.adaptation.teaching import adapt_again, has_learned, open_lesson
     from crossfade.review.lesson_server import LessonServer
     from crossfade.training.config import Runtime
 
@@ -188,7 +188,7 @@ def _serve(server: "PageServer") -> None:
 def _conclude(review: "Review") -> None:
     """Print the estimated difference between the two reviewed models, and record it in MLflow."""
     from crossfade.review.estimate import MIN_ANSWERS
-    from crossfade.tracking.reviews import record_review
+    from crossfade.training.tracking.reviews import record_review
 
     (model, baseline), frames = review.predictions.models, len(review.predictions.moments)
     if (estimate := review.estimate()) is None:

@@ -7,8 +7,8 @@ import shutil
 import sys
 from pathlib import Path
 
-from crossfade.errors import UserError
-from crossfade.legacy.renamed import present_launch, present_target
+from crossfade.core.errors import UserError
+from crossfade.core.migrations.keys import present_launch, present_target
 
 FLOW = Path("flows/benchmark.py")
 

@@ -3,7 +3,7 @@
 import argparse
 
 from crossfade.cli.options import a_path, at_least
-from crossfade.io.cores import available_cores
+from crossfade.core.cores import available_cores
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

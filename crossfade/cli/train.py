@@ -15,8 +15,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Prepare the pair and pretrain the network if that has not been done, then train the recipe."""
-    from crossfade.config.schema import read_params
-    from crossfade.io.files import read_json
+    from crossfade.core.files import read_json
+    from crossfade.pipeline.config.schema import read_params
     from crossfade.pipeline.train import train_recipe
     from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 

@@ -11,7 +11,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Update the project in the current folder, and print what changed and what to do next."""
-    from crossfade.config.project import update_project
+    from crossfade.pipeline.config.project import update_project
     from crossfade.pipeline.versions import update_versions
     from crossfade.pipeline.workspace import Workspace
 

@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from crossfade.errors import UserError, unknown_name
-from crossfade.io.files import expanded
+from crossfade.core.errors import UserError, unknown_name
+from crossfade.core.files import expanded
 
 BACKUP = Path("params.yaml.bak")
 
@@ -50,11 +50,11 @@ def use(name: str | None, given: Sequence[str], force: bool = False) -> None:
     Raises:
         UserError: this is not a project's folder, there is no such experiment or path, or params.yaml has been edited.
     """
-    from crossfade.config.experiments import check_replaceable, experiment_names, experiment_text
-    from crossfade.config.load import parse, read_text, write_sections
-    from crossfade.config.paths import KEYS, location_keys, read_paths, with_path, write_paths
-    from crossfade.config.schema import FILE, check_params, data_set_fields
-    from crossfade.io.files import atomic_path
+    from crossfade.core.files import atomic_path
+    from crossfade.core.yaml_files import parse, read_text, write_sections
+    from crossfade.pipeline.config.experiments import check_replaceable, experiment_names, experiment_text
+    from crossfade.pipeline.config.paths import KEYS, location_keys, read_paths, with_path, write_paths
+    from crossfade.pipeline.config.schema import FILE, check_params, data_set_fields
     from crossfade.pipeline.versions import update_versions
     from crossfade.pipeline.workspace import Workspace
 
@@ -105,9 +105,9 @@ def _by_data_set(given: Sequence[str], data_sets: Mapping[str, Any]) -> dict[str
 
 def _entry(data_set: str, section: Mapping[str, Any], values: Sequence[str]) -> dict[str, Any]:
     """Build a data set's entry in paths.yaml from the paths that the user gave."""
-    from crossfade.config.paths import location_keys
-    from crossfade.config.schema import data_set_fields
     from crossfade.datasets.footage.files import listing
+    from crossfade.pipeline.config.paths import location_keys
+    from crossfade.pipeline.config.schema import data_set_fields
 
     keys = location_keys(data_set_fields(section))
     if "videos" in keys:
@@ -139,8 +139,8 @@ def _normalize_path(value: str) -> str:
 
 def _list() -> int:
     """Print all experiments with their titles; the active one is marked."""
-    from crossfade.config.experiments import active_experiment, experiment_names, experiment_title
-    from crossfade.config.load import FILE, read_text
+    from crossfade.core.yaml_files import FILE, read_text
+    from crossfade.pipeline.config.experiments import active_experiment, experiment_names, experiment_title
 
     active = active_experiment(read_text(FILE)) if FILE.is_file() else None
     width = max(map(len, experiment_names()))

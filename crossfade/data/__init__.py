@@ -1,1 +1,1 @@
-"""Data on disk and in memory: manifests, label spaces, videos, clips and batches."""
+"""Data on disk and in memory: manifests, label spaces, clips and batches."""

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import numpy as np
 
-from crossfade.data.images import Palette, split_ref
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace
 from crossfade.data.manifest import Manifest, Video, optical_flow_file
 from crossfade.data.manifest_io import hash_files
 from crossfade.data.scans import scan
-from crossfade.errors import UserError
-from crossfade.optical_flow.archive import OpticalFlowArchive, check_fits
+from crossfade.media.images import Palette, split_ref
+from crossfade.media.optical_flow.archive import OpticalFlowArchive, check_fits
 
 
 def check_files(manifest: Manifest) -> None:

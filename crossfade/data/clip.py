@@ -6,9 +6,9 @@ from dataclasses import dataclass, field
 import torch
 from torch import Tensor
 
+from crossfade.core.device import moved
 from crossfade.data.label_space import IGNORE as IGNORE
-from crossfade.device import moved
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.field import OpticalFlow
 
 
 @dataclass(frozen=True)

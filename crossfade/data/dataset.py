@@ -14,15 +14,15 @@ import torch
 from torch import Tensor
 from torch.utils.data import Dataset
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE, Clip
-from crossfade.data.images import read_image, read_label
 from crossfade.data.input_size import InputSize, original_shape
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video, optical_flow_file
 from crossfade.data.scans import scan, stored
-from crossfade.errors import UserError
-from crossfade.optical_flow.archive import MAX_UPSCALING, OpticalFlowArchive, check_fits
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.media.images import read_image, read_label
+from crossfade.media.optical_flow.archive import MAX_UPSCALING, OpticalFlowArchive, check_fits
+from crossfade.media.optical_flow.field import OpticalFlow
 
 CACHE_BYTES = 1 << 30
 """Decoded data sets up to this many bytes, labels included, are kept in memory, except by worker processes."""

@@ -16,23 +16,23 @@ import numpy as np
 import torch
 from numpy.typing import NDArray
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded, read_json, read_note, sha256, write_json
+from crossfade.core.progress import ProgressBar
+from crossfade.core.room import check_disk, free_disk
+from crossfade.core.spacing import spread_evenly
+from crossfade.core.versions import OPTICAL_FLOW, up_to_date
+from crossfade.core.workers import in_processes
 from crossfade.data.dataset import resize_frame
 from crossfade.data.files import FileState, file_states, have_changed, note_files
-from crossfade.data.images import split_ref
 from crossfade.data.manifest import Manifest, Video, are_stills, optical_flow_file
 from crossfade.data.manifest_io import hash_cache, hash_files
 from crossfade.data.published_optical_flow import Published, check_published
-from crossfade.data.room import check_disk, free_disk
-from crossfade.data.spacing import spread_evenly
-from crossfade.errors import UserError
-from crossfade.io.files import expanded, read_json, read_note, sha256, write_json
-from crossfade.io.workers import in_processes
-from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter, check_fits
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.estimators import SMALLEST_FRAME, build_estimator
-from crossfade.optical_flow.warp import forward_backward_validity
-from crossfade.progress import ProgressBar
-from crossfade.versions import OPTICAL_FLOW, up_to_date
+from crossfade.media.images import split_ref
+from crossfade.media.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter, check_fits
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.estimators import SMALLEST_FRAME, build_estimator
+from crossfade.media.optical_flow.warp import forward_backward_validity
 
 GAP_TOLERANCE_SECONDS = 1e-6
 """Tolerance in seconds for comparisons with `max_gap`, because timestamps are rounded."""

@@ -12,10 +12,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from crossfade.data.folders import is_hidden
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, read_note, write_json
 from crossfade.data.manifest_io import FRAMES, cached_hashes, hash_cache, hash_files
-from crossfade.errors import UserError
-from crossfade.io.files import read_json, read_note, write_json
+from crossfade.media.folders import is_hidden
 
 GENERATED = ("artifacts", "dvc.lock", "mlflow.db", "mlartifacts", "mlruns")
 """Files and folders that a project generates; they are skipped if the user's data are in the project's folder."""

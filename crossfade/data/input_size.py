@@ -5,7 +5,7 @@ from typing import Literal, Self, final
 
 from pydantic import PositiveInt
 
-from crossfade.validation import Section
+from crossfade.core.validation import Section
 
 
 class Resizing(Section):

@@ -6,8 +6,8 @@ Whatever is made from the target without labels then stays up to date when label
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from crossfade.core.files import read_json, write_json
 from crossfade.data.manifest import Manifest, Video
-from crossfade.io.files import read_json, write_json
 
 APART = "labels_apart"
 """The subfolder with their manifest."""

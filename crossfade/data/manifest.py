@@ -1,8 +1,8 @@
 """The manifest: which videos, frames and labels a data set has, and where their files are.
 
 Every data set, rendered or found on disk, is read through a manifest. Frames are indexed, not copied; each is named by
-a ref (see `crossfade.data.images`), whose path is absolute or relative to the manifest's root. Data inside of a project
-move with it.
+a ref (see `crossfade.media.images`), whose path is absolute or relative to the manifest's root. Data inside of a
+project move with it.
 """
 
 import hashlib
@@ -19,10 +19,10 @@ from typing import Any
 import cv2
 import numpy as np
 
-from crossfade.data.images import LabelForm, read_image, read_label, split_ref
+from crossfade.core.errors import UserError
 from crossfade.data.manifest_io import FRAMES, FileTable, damaged, hash_cache, hash_files, read_frames, write_tables
 from crossfade.data.manifest_places import loaded_place, noted_root, project_of, saved_place
-from crossfade.errors import UserError
+from crossfade.media.images import LabelForm, read_image, read_label, split_ref
 
 UNLABELED = "none"
 """The name of the label mapping of a data set that has no labels."""

@@ -18,9 +18,9 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, final
 
-from crossfade.errors import UserError
-from crossfade.io.files import atomic_path, sha256
-from crossfade.progress import ProgressBar
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_path, sha256
+from crossfade.core.progress import ProgressBar
 
 FRAMES, FILES = "manifest.parquet", "files.parquet"
 KEY, CHECKSUM = b"crossfade", b"checksum"

@@ -9,10 +9,10 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
-from crossfade.data.folders import real_path
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_note, write_json
 from crossfade.data.manifest_io import FRAMES
-from crossfade.errors import UserError
-from crossfade.io.files import read_note, write_json
+from crossfade.media.folders import real_path
 
 DATA_SETS = ("artifacts", "data")
 """The folders between a project and its manifests' folders."""

@@ -8,10 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
-from crossfade.data.images import read_original, split_ref
+from crossfade.core.files import write_zip
+from crossfade.core.progress import ProgressBar
 from crossfade.data.manifest import Frame, Manifest
-from crossfade.io.files import write_zip
-from crossfade.progress import ProgressBar
+from crossfade.media.images import read_original, split_ref
 
 PACKED = "packed"
 """The folder of the archives."""

@@ -14,16 +14,16 @@ import torch
 import torch.nn.functional as F
 from numpy.typing import NDArray
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded
+from crossfade.core.spacing import evenly_spaced
 from crossfade.data.manifest import Manifest, Video
-from crossfade.data.spacing import evenly_spaced
-from crossfade.errors import UserError
-from crossfade.io.files import expanded
-from crossfade.optical_flow.archive import OpticalFlowWriter
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.formats import READERS
-from crossfade.optical_flow.sanity import find_misalignment
-from crossfade.optical_flow.warp import forward_backward_validity, inside_frame
+from crossfade.media.optical_flow.archive import OpticalFlowWriter
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.formats import READERS
+from crossfade.media.optical_flow.sanity import find_misalignment
+from crossfade.media.optical_flow.warp import forward_backward_validity, inside_frame
 
 _FRAME = re.compile(r"(?P<sequence>.*?)_?(?P<number>\d+)(?P<kind>_leftImg8bit)?$")
 INT16X10_PATTERNS = {

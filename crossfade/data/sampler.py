@@ -15,12 +15,12 @@ import numpy as np
 import torch
 from torch.utils.data import DataLoader, Dataset, Sampler
 
+from crossfade.core.cores import MAX_LOADERS, available_cores
+from crossfade.core.errors import UserError
+from crossfade.core.workers import end_with_parent
 from crossfade.data.clip import Clip
 from crossfade.data.dataset import Clips
-from crossfade.errors import UserError
-from crossfade.io.cores import MAX_LOADERS, available_cores
-from crossfade.io.workers import end_with_parent
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.field import OpticalFlow
 
 
 def collate(clips: Sequence[Clip]) -> Clip:

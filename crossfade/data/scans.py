@@ -10,11 +10,11 @@ from typing import TypeVar
 
 import numpy as np
 
-from crossfade.data.images import split_ref
+from crossfade.core.cores import available_cores
+from crossfade.core.errors import UserError
+from crossfade.core.files import DAMAGED_ZIP, atomic_path
 from crossfade.data.manifest import Manifest
-from crossfade.errors import UserError
-from crossfade.io.cores import available_cores
-from crossfade.io.files import DAMAGED_ZIP, atomic_path
+from crossfade.media.images import split_ref
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")

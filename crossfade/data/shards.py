@@ -11,11 +11,11 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from crossfade.core.files import png_bytes, write_zip, writing
+from crossfade.core.progress import readable
+from crossfade.core.room import MIN_ANNOUNCED, check_disk
 from crossfade.data.dataset import RESIZE_VERSION, Domain, resize_labels, shard_of
 from crossfade.data.manifest import Video
-from crossfade.data.room import MIN_ANNOUNCED, check_disk
-from crossfade.io.files import png_bytes, write_zip, writing
-from crossfade.progress import readable
 
 BYTES_PER_PIXEL = 2.0
 """A generous estimate of the size of a frame as PNG with its label."""

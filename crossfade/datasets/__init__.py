@@ -13,19 +13,19 @@ from typing import Any
 
 from pydantic import BaseModel
 
-from crossfade.data.acquire import FolderConfig, acquire
-from crossfade.data.acquire.extract import index_path
+from crossfade.core.errors import UserError, error_context, unknown_name
+from crossfade.core.files import expanded
+from crossfade.core.registry import load_objects
 from crossfade.data.files import FileState, file_states, note_files
-from crossfade.data.folders import real_path
 from crossfade.data.labels_apart import APART
 from crossfade.data.manifest import Manifest
 from crossfade.data.packing import pack
-from crossfade.data.video.tracks import file_of
+from crossfade.datasets.acquire import FolderConfig, acquire
+from crossfade.datasets.acquire.extract import index_path
 from crossfade.datasets.footage.files import find_videos
 from crossfade.datasets.spec import DatasetSpec
-from crossfade.errors import UserError, error_context, unknown_name
-from crossfade.io.files import expanded
-from crossfade.registry import load_objects
+from crossfade.media.folders import real_path
+from crossfade.media.video.tracks import file_of
 
 _SPECS = {
     "street": "street.dataset.STREET",

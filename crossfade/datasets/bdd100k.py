@@ -18,9 +18,13 @@ import cv2
 import numpy as np
 from pydantic import Field, NonNegativeInt, PositiveFloat, PositiveInt
 
-from crossfade.data.acquire import ArchiveSelection, FolderConfig
-from crossfade.data.acquire.select import ListReader, path_from
-from crossfade.data.folders import (
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded, jpeg_bytes, write_zip
+from crossfade.data.manifest import Frame, Manifest, Video
+from crossfade.datasets.acquire import ArchiveSelection, FolderConfig
+from crossfade.datasets.acquire.select import ListReader, path_from
+from crossfade.datasets.spec import DatasetSpec
+from crossfade.media.folders import (
     existing_folder,
     is_hidden,
     labels_of,
@@ -29,13 +33,9 @@ from crossfade.data.folders import (
     match_labels,
     read_lines,
 )
-from crossfade.data.images import read_image
-from crossfade.data.manifest import Frame, Manifest, Video
-from crossfade.data.video.extract import thumbnail
-from crossfade.data.video.reader import VIDEO_SUFFIXES, open_frames
-from crossfade.datasets.spec import DatasetSpec
-from crossfade.errors import UserError
-from crossfade.io.files import expanded, jpeg_bytes, write_zip
+from crossfade.media.images import read_image
+from crossfade.media.video.extract import thumbnail
+from crossfade.media.video.reader import VIDEO_SUFFIXES, open_frames
 
 Split = Literal["train", "val"]
 

@@ -25,18 +25,18 @@ import cv2
 import numpy as np
 from pydantic import Field, NonNegativeInt, PositiveFloat
 
-from crossfade.data.acquire import ArchiveSelection, FolderConfig
-from crossfade.data.acquire.select import ListReader, path_from
-from crossfade.data.folders import existing_folder, files_with_suffix, labels_of, list_files, listed_paths, read_lines
-from crossfade.data.images import read_image
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded, png_bytes, write_zip
+from crossfade.core.spacing import evenly_spaced
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
-from crossfade.data.spacing import evenly_spaced
-from crossfade.data.video.extract import check_shift, extract_frames
-from crossfade.data.video.reader import VIDEO_SUFFIXES, open_frames
+from crossfade.datasets.acquire import ArchiveSelection, FolderConfig
+from crossfade.datasets.acquire.select import ListReader, path_from
 from crossfade.datasets.spec import DatasetSpec
-from crossfade.errors import UserError
-from crossfade.io.files import expanded, png_bytes, write_zip
+from crossfade.media.folders import existing_folder, files_with_suffix, labels_of, list_files, listed_paths, read_lines
+from crossfade.media.images import read_image
+from crossfade.media.video.extract import check_shift, extract_frames
+from crossfade.media.video.reader import VIDEO_SUFFIXES, open_frames
 
 SPLITS = ("train", "val", "test")
 FRAME_OFFSETS = {"0001TP": -6660, "0006R0": 1, "0016E5": 1, "Seq05VD": 1}

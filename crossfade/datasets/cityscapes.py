@@ -14,13 +14,13 @@ from typing import Literal, NamedTuple
 
 from pydantic import Field, NonNegativeInt, PositiveFloat
 
-from crossfade.data.acquire import ArchiveSelection, FolderConfig
-from crossfade.data.acquire.select import ListReader, matched_path
-from crossfade.data.folders import check_complete, existing_folder, list_files, list_folders, listed_paths, read_lines
-from crossfade.data.images import read_image
+from crossfade.core.errors import UserError
 from crossfade.data.manifest import Frame, Manifest, Video
+from crossfade.datasets.acquire import ArchiveSelection, FolderConfig
+from crossfade.datasets.acquire.select import ListReader, matched_path
 from crossfade.datasets.spec import DatasetSpec
-from crossfade.errors import UserError
+from crossfade.media.folders import check_complete, existing_folder, list_files, list_folders, listed_paths, read_lines
+from crossfade.media.images import read_image
 
 
 class LabelFiles(NamedTuple):

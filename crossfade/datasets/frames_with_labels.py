@@ -5,19 +5,19 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from crossfade.data.folders import files_with_suffix
-from crossfade.data.images import image_size
-from crossfade.data.video.reader import VIDEO_SUFFIXES, FolderFrames, FrameSource
-from crossfade.data.video.tracks import bags_in
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.folder.splits import Files
 from crossfade.datasets.footage.config import FootageLabels
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.labels import by_video, match_footage
-from crossfade.errors import UserError
-from crossfade.io.files import expanded
 from crossfade.labels.matches import Label, counted
+from crossfade.media.folders import files_with_suffix
+from crossfade.media.images import image_size
+from crossfade.media.video.reader import VIDEO_SUFFIXES, FolderFrames, FrameSource
+from crossfade.media.video.tracks import bags_in
 
 
 @dataclass(frozen=True)

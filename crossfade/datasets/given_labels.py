@@ -8,16 +8,16 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Self
 
-from crossfade.data.folders import real_path
+from crossfade.core.errors import UserError, error_context
+from crossfade.core.files import expanded
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace, plain
-from crossfade.data.video.identity import content_id
-from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.footage.config import EarlierLabels, FootageLabels
 from crossfade.datasets.footage.labels import match_footage
-from crossfade.errors import UserError, error_context
-from crossfade.io.files import expanded
 from crossfade.labels.classes.id_table import is_file_table, table_for
 from crossfade.labels.matches import short
+from crossfade.media.folders import real_path
+from crossfade.media.video.identity import content_id
+from crossfade.media.video.reader import FrameSource
 
 _log = logging.getLogger(__name__)
 

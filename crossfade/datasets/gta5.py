@@ -12,14 +12,14 @@ import re
 from pathlib import Path
 from typing import Literal
 
-from crossfade.data.acquire import ArchiveSelection, FolderConfig
-from crossfade.data.acquire.select import ALL_MEMBERS, matched_path
-from crossfade.data.folders import existing_folder
-from crossfade.data.images import image_size
+from crossfade.core.errors import UserError
 from crossfade.data.manifest import Manifest, Reading
+from crossfade.datasets.acquire import ArchiveSelection, FolderConfig
+from crossfade.datasets.acquire.select import ALL_MEMBERS, matched_path
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.datasets.stills import still_videos
-from crossfade.errors import UserError
+from crossfade.media.folders import existing_folder
+from crossfade.media.images import image_size
 
 BLANK = ("15188", "17705")
 """The images that are blank although their labels show a scene; they are skipped."""

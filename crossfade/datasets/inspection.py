@@ -7,10 +7,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
-from crossfade.data.folders import existing_folder
-from crossfade.data.images import image_size, read_image
+from crossfade.core.errors import UserError, error_context
+from crossfade.core.spacing import spread_evenly, spread_irregularly
 from crossfade.data.label_space import NO_CLASS, LabelSpace, plain, published_table
-from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.folder.labels import id_table
@@ -18,7 +17,6 @@ from crossfade.datasets.folder.several import keys_for
 from crossfade.datasets.folder.splits import find_videos, own_splits, scored_split
 from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.datasets.own_lists import other_list
-from crossfade.errors import UserError, error_context
 from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES, find_classes
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label, short
@@ -28,6 +26,8 @@ from crossfade.labels.overview import (
     mapping_lines,
     read_examples,
 )
+from crossfade.media.folders import existing_folder
+from crossfade.media.images import image_size, read_image
 
 SAMPLED_LABELS, SAMPLED_SIZES = 24, 100
 """Number of labels of each domain that are read, and of images whose size is looked up."""

@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from crossfade.data.folders import existing_folder
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.folder.labels import id_table
@@ -14,6 +13,7 @@ from crossfade.labels.classes.source_classes import SourceClasses, names_classes
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label
 from crossfade.labels.overview import read_examples
+from crossfade.media.folders import existing_folder
 
 
 def source_config(folders: Sequence[Path], table: str | None = None) -> OwnFolderConfig:

@@ -7,12 +7,12 @@ from typing import Any, Generic, TypeVar
 
 from pydantic import BaseModel
 
-from crossfade.data.acquire import ArchiveSelection, FolderConfig
-from crossfade.data.acquire.select import ALL_MEMBERS
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Manifest
-from crossfade.errors import UserError
-from crossfade.io.files import expanded
+from crossfade.datasets.acquire import ArchiveSelection, FolderConfig
+from crossfade.datasets.acquire.select import ALL_MEMBERS
 
 Config = TypeVar("Config", bound=BaseModel)
 

@@ -3,9 +3,9 @@
 from collections.abc import Collection
 from pathlib import Path
 
-from crossfade.data.folders import labels_of, list_files
-from crossfade.data.images import image_size
 from crossfade.data.manifest import Frame, Video
+from crossfade.media.folders import labels_of, list_files
+from crossfade.media.images import image_size
 
 
 def still_videos(root: Path, images: str, labels: str, hint: str, left_out: Collection[str] = ()) -> list[Video]:

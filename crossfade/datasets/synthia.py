@@ -12,13 +12,13 @@ from typing import Literal
 
 from pydantic import Field, NonNegativeInt, PositiveFloat
 
-from crossfade.data.acquire import ArchiveSelection, FolderConfig
-from crossfade.data.acquire.select import ListReader
-from crossfade.data.folders import existing_folder, labels_of, list_files
-from crossfade.data.images import read_image
+from crossfade.core.errors import UserError
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
+from crossfade.datasets.acquire import ArchiveSelection, FolderConfig
+from crossfade.datasets.acquire.select import ListReader
 from crossfade.datasets.spec import DatasetSpec
-from crossfade.errors import UserError
+from crossfade.media.folders import existing_folder, labels_of, list_files
+from crossfade.media.images import read_image
 
 
 class SynthiaConfig(FolderConfig):

@@ -10,12 +10,12 @@ import re
 from pathlib import Path
 from typing import Literal
 
-from crossfade.data.acquire import ArchiveSelection, FolderConfig
-from crossfade.data.acquire.select import ALL_MEMBERS, matched_path
-from crossfade.data.folders import existing_folder
 from crossfade.data.manifest import Manifest, Reading
+from crossfade.datasets.acquire import ArchiveSelection, FolderConfig
+from crossfade.datasets.acquire.select import ALL_MEMBERS, matched_path
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.datasets.stills import still_videos
+from crossfade.media.folders import existing_folder
 
 
 class SynthiaRandConfig(FolderConfig):

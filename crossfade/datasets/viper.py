@@ -15,13 +15,13 @@ from typing import Literal
 
 from pydantic import NonNegativeInt, PositiveFloat, PositiveInt
 
-from crossfade.data.acquire import ArchiveSelection, FolderConfig
-from crossfade.data.acquire.select import ListReader, matched_path
-from crossfade.data.folders import check_complete, existing_folder, list_files, list_folders
-from crossfade.data.images import read_image
+from crossfade.core.errors import UserError
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
+from crossfade.datasets.acquire import ArchiveSelection, FolderConfig
+from crossfade.datasets.acquire.select import ListReader, matched_path
 from crossfade.datasets.spec import DatasetSpec
-from crossfade.errors import UserError
+from crossfade.media.folders import check_complete, existing_folder, list_files, list_folders
+from crossfade.media.images import read_image
 
 CAR = 24
 """The id of the class "car", which includes the ego vehicle."""

@@ -13,12 +13,12 @@ from typing import Literal
 
 from pydantic import Field, PositiveFloat
 
-from crossfade.data.acquire import ArchiveSelection, FolderConfig
-from crossfade.data.acquire.select import ListReader, matched_path
-from crossfade.data.folders import existing_folder, labels_of, list_files, listed_paths, read_lines
-from crossfade.data.images import read_image
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
+from crossfade.datasets.acquire import ArchiveSelection, FolderConfig
+from crossfade.datasets.acquire.select import ListReader, matched_path
 from crossfade.datasets.spec import DatasetSpec
+from crossfade.media.folders import existing_folder, labels_of, list_files, listed_paths, read_lines
+from crossfade.media.images import read_image
 
 
 class VspwConfig(FolderConfig):

@@ -12,15 +12,15 @@ from typing import NamedTuple, Self
 
 import numpy as np
 
-from crossfade import visualization
+from crossfade.core.files import write_png
+from crossfade.core.validation import Section
+from crossfade.data import visualization
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.rest import rest_class
 from crossfade.evaluation.result import DIFFERENCES, Strip
 from crossfade.inference.together import segment_places
-from crossfade.io.files import write_png
 from crossfade.models.checkpoint_io import Model
 from crossfade.teachers.select import varied_frames
-from crossfade.validation import Section
 
 COMPARED_FRAMES, SHOWN_FRAMES = 8, 4
 """The largest numbers of frames that are measured, and that are shown."""

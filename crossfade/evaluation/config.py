@@ -6,11 +6,11 @@ from typing import Self
 
 from pydantic import PositiveInt, model_validator
 
+from crossfade.core.validation import Section
 from crossfade.data.dataset import Domain
 from crossfade.inference.averaging import ONCE, AnyStream, AveragingConfig
 from crossfade.inference.runner import open_stream
 from crossfade.models.video_network import VideoNetwork
-from crossfade.validation import Section
 
 
 class EvaluationConfig(Section):

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.evaluation.result import Evaluation
 
 NO_DIFFERENCE = "no clear difference"

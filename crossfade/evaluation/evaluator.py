@@ -10,13 +10,16 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from crossfade.core.device import device_name
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json
+from crossfade.core.progress import tracked
+from crossfade.core.spacing import spread_evenly
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import STRETCHED, Domain, VideoFrame, fitted_size, frames_in_order, stretch
 from crossfade.data.manifest import Video, are_stills
-from crossfade.data.spacing import spread_evenly
-from crossfade.data.video.sizes import usual_shape
-from crossfade.device import device_name
-from crossfade.errors import UserError
 from crossfade.evaluation.config import scoring_of
+from crossfade.evaluation.metrics import METRICS, Metric, Motion, Sample
 from crossfade.evaluation.result import Evaluation, SampleWriter
 from crossfade.evaluation.throughput import Speed, seconds_of_optical_flow, seconds_to_decode
 from crossfade.inference.averaging import AnyStream
@@ -24,14 +27,11 @@ from crossfade.inference.enlarging import labels_at
 from crossfade.inference.motion import FollowingStream
 from crossfade.inference.runner import frame_logits
 from crossfade.inference.steady import SteadyStream, are_neighbors
-from crossfade.io.files import read_json
-from crossfade.metrics import METRICS, Metric, Motion, Sample
-from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.media.optical_flow.archive import OpticalFlowArchive, check_fits
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.video.sizes import usual_shape
 from crossfade.models.frame.base import resized_labels
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.archive import OpticalFlowArchive, check_fits
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.progress import tracked
 
 WARM_UP = 3
 """Number of initial frames that are excluded from the timing."""

@@ -9,17 +9,17 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from crossfade import visualization
+from crossfade.core.errors import UserError
+from crossfade.core.spacing import spread_evenly
+from crossfade.data import visualization
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, frames_in_order
 from crossfade.data.manifest import Video
-from crossfade.data.spacing import spread_evenly
-from crossfade.errors import UserError
 from crossfade.evaluation.config import scoring_of
 from crossfade.evaluation.result import PANEL_HEIGHT, Evaluation, Strip
 from crossfade.inference.averaging import AnyStream
 from crossfade.inference.enlarging import labels_at
 from crossfade.inference.runner import frame_logits
-from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.temporal.schedule import KeyFrames, Schedule
 from crossfade.models.video_network import VideoNetwork
 

@@ -2,9 +2,9 @@
 
 from collections.abc import Sequence
 
+from crossfade.core.errors import UserError
+from crossfade.core.spacing import spread_evenly
 from crossfade.data.label_space import LabelSpace
-from crossfade.data.spacing import spread_evenly
-from crossfade.errors import UserError
 from crossfade.evaluation.agreement import Agreement, agreement, predictions_by_id
 from crossfade.evaluation.label_mapping import MIN_PIXEL_ACCURACY
 from crossfade.labels.masks.reader import LabelReader

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import numpy as np
 
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import (
     IGNORE,
     OWN,
@@ -16,7 +17,6 @@ from crossfade.data.label_space import (
     plain,
     published_table,
 )
-from crossfade.errors import UserError
 from crossfade.evaluation.agreement import agreement, looks
 from crossfade.labels.classes.id_table import read_table
 from crossfade.labels.classes.synonyms import with_synonyms

@@ -7,27 +7,27 @@ from pathlib import Path
 import cv2
 import numpy as np
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded, write_png
+from crossfade.core.spacing import spread_evenly
 from crossfade.data.dataset import Domain, fitted_size
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video
-from crossfade.data.spacing import spread_evenly
-from crossfade.data.video.reader import FrameSource
-from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.footage.survey import MIN_CUT_CHANGE, THUMBNAIL
 from crossfade.datasets.frames_with_labels import open_labeled
-from crossfade.errors import UserError
 from crossfade.evaluation.agreement import agreement, classes_in, describe_contradictions, predictions_by_id
 from crossfade.evaluation.label_mapping import MAPPING_ADVICE, guess_table, scored_space
 from crossfade.inference.predict import FOLDER_RATE
-from crossfade.io.files import expanded, write_png
 from crossfade.labels.classes.class_list import find_classes, find_classes_beside
 from crossfade.labels.classes.id_table import IdTable, binary_table, read_table
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label
 from crossfade.labels.overview import Example, is_black_and_white, mapping_lines, read_examples, sheet_rows
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.video.reader import FrameSource
+from crossfade.media.video.sizes import usual_shape
 from crossfade.models.checkpoint_io import Model
-from crossfade.optical_flow.config import OpticalFlowConfig
 
 __all__ = ["MAPPING_CHECK_FRAMES", "MAX_CONTEXT_FRAMES", "LabeledFrames", "find_labeled_frames"]
 

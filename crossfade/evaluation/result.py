@@ -10,11 +10,11 @@ from typing import Any, final
 import cv2
 import numpy as np
 
-from crossfade import visualization
+from crossfade.core.files import atomic_folder, expanded, write_json, write_png
+from crossfade.core.outputs import check_folder
+from crossfade.data import visualization
 from crossfade.data.clip import IGNORE
-from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
-from crossfade.io.files import atomic_folder, expanded, write_json, write_png
-from crossfade.io.outputs import check_folder
+from crossfade.media.video.writer import BROWSER_CODEC, VideoWriter
 
 RESULTS = ("confusion.csv", "left_out.json")
 """Files that mark a folder as an earlier result, which may be overwritten."""
@@ -129,7 +129,7 @@ class Evaluation:
 
     Attributes:
         metrics: all values, as artifacts/metrics/<pair>/<recipe>/seed-<n>.json contains them: the result of every
-            metric of `crossfade.metrics.METRICS` under its name, with None where nothing was measured;
+            metric of `crossfade.evaluation.metrics.METRICS` under its name, with None where nothing was measured;
             frames_per_second {network, with_decoding, with_optical_flow, with_both, device} (see `Speed`); frames (how
             many are labeled); checkpoint {which, rule}. The pipeline adds: network (its name), domain_gap {before,
             after}, code, without labels changes {classes, findings}, and for networks with key frames miou_by_distance.

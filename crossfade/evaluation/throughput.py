@@ -6,15 +6,15 @@ import time
 from dataclasses import dataclass
 from typing import Any
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json
+from crossfade.core.spacing import spread_evenly
 from crossfade.data.dataset import Domain, frame_to_tensor
 from crossfade.data.manifest import Video
-from crossfade.data.spacing import spread_evenly
-from crossfade.errors import UserError
 from crossfade.inference.stream import estimated_optical_flow
-from crossfade.io.files import read_json
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.estimators import ESTIMATORS
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.estimators import ESTIMATORS
 
 TIMED_FRAMES = 20
 """Number of frames whose decoding is timed."""

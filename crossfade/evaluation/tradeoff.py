@@ -9,12 +9,12 @@ from typing import NamedTuple, Self
 import numpy as np
 import torch
 
+from crossfade.core.spacing import spread_evenly
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, fitted_size, resize_frame
-from crossfade.data.spacing import spread_evenly
 from crossfade.evaluation.changes import COMPARED_FRAMES, MIN_CLASS_SHARE
 from crossfade.inference.stream import Segmenter
 from crossfade.inference.together import segment_places
-from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
 
 TIMED_FRAMES = 24

@@ -9,10 +9,10 @@ import torch.nn.functional as F
 from pydantic import Field
 from torch import Tensor
 
+from crossfade.core.validation import Section
 from crossfade.data.transforms.geometric import valid_inside
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.video_network import Stream, VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.validation import Section
 
 Size = tuple[int, int]
 

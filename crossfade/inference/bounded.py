@@ -7,10 +7,10 @@ from typing import final
 from torch import Tensor
 
 from crossfade.data.transforms.geometric import valid_inside
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.frame.base import WINDOW
 from crossfade.models.frame.windows import in_windows
 from crossfade.models.video_network import Stream, VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
 
 
 def needs_windows(network: VideoNetwork, size: tuple[int, int]) -> bool:

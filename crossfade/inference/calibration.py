@@ -7,11 +7,11 @@ from pathlib import Path
 
 import numpy as np
 
+from crossfade.core.errors import UserError
+from crossfade.core.spacing import spread_evenly
 from crossfade.data.dataset import fitted_size, resize_frame
-from crossfade.data.spacing import spread_evenly
-from crossfade.data.video.reader import FrameSource
-from crossfade.data.video.sizes import usual_shape
-from crossfade.errors import UserError
+from crossfade.media.video.reader import FrameSource
+from crossfade.media.video.sizes import usual_shape
 
 SAMPLED_FRAMES = 32
 """Frames that are taken from the videos, unless that is less than two of each."""

@@ -16,9 +16,12 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from crossfade.core.errors import UserError, first_line, unknown_name
+from crossfade.core.files import write_json
+from crossfade.core.outputs import check_file
+from crossfade.core.results import recover, replacing_files
 from crossfade.data.dataset import fitted_size, frame_to_tensor
 from crossfade.data.input_size import InputSize
-from crossfade.errors import UserError, first_line, unknown_name
 from crossfade.inference.bounded import needs_windows
 from crossfade.inference.calibration import Samples, sample_videos
 from crossfade.inference.exported import VERSION, OnnxFrameModel
@@ -29,16 +32,13 @@ from crossfade.inference.quantize import quantize
 from crossfade.inference.quantize_tokens import quantize_by_token
 from crossfade.inference.resizing import resize_in_graph
 from crossfade.inference.runtimes import NAMES, int8_runtime, load_onnx, missing_packages, require_packages
-from crossfade.io.files import write_json
-from crossfade.io.outputs import check_file
-from crossfade.io.results import recover, replacing_files
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import best_classes
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.plain_vit import PlainViT
 from crossfade.models.temporal.base import Slot
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
 
 TOLERANCE = 1e-4
 """Largest accepted difference from the network, relative to its largest logit."""

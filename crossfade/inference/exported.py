@@ -10,13 +10,13 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from crossfade.core.errors import UserError, first_line
+from crossfade.core.files import read_json, sha256
+from crossfade.core.results import recover
 from crossfade.data.input_size import InputSize, Resizing
-from crossfade.errors import UserError, first_line
 from crossfade.inference.graphs import Run
 from crossfade.inference.memory_graphs import OnnxMemory, memory_files
 from crossfade.inference.runtimes import int8_runtime, load_onnx
-from crossfade.io.files import read_json, sha256
-from crossfade.io.results import recover
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput
 from crossfade.models.temporal.base import NoMemory

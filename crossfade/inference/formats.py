@@ -11,7 +11,7 @@ from typing import Any
 
 import torch
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.inference.graphs import NamedGraph, Run, Tensors
 from crossfade.inference.portable import portable
 from crossfade.inference.runtimes import load_onnx, missing_packages

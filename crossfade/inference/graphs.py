@@ -13,13 +13,13 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.inference.resizing import PlainAntialiasing, fitted_size_in_graph, resize_in_graph
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.frame.base import best_classes
 from crossfade.models.temporal.base import KeyFrameMemory
 from crossfade.models.temporal.schedule import KeyFrames, SlidingMemory
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
 
 Tensors = tuple[Tensor, ...]
 

@@ -12,16 +12,16 @@ from typing import final
 
 import numpy as np
 
-from crossfade.data.folders import files_with_suffix, real_path
-from crossfade.data.images import is_photo
-from crossfade.data.video.folder import IMAGE_SUFFIXES
-from crossfade.data.video.identity import content_id
-from crossfade.data.video.reader import FolderFrames, open_frames
-from crossfade.data.video.selection import ALL_FRAMES, Selection
-from crossfade.data.video.source import KEPT_TIMES, FrameSource
-from crossfade.data.video.tracks import name_of
-from crossfade.errors import UserError
-from crossfade.io.files import expanded
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded
+from crossfade.media.folders import files_with_suffix, real_path
+from crossfade.media.images import is_photo
+from crossfade.media.video.folder import IMAGE_SUFFIXES
+from crossfade.media.video.identity import content_id
+from crossfade.media.video.reader import FolderFrames, open_frames
+from crossfade.media.video.selection import ALL_FRAMES, Selection
+from crossfade.media.video.source import KEPT_TIMES, FrameSource
+from crossfade.media.video.tracks import name_of
 
 _log = logging.getLogger(__name__)
 

@@ -10,7 +10,8 @@ from typing import Any, final
 import torch
 from torch import Tensor
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.core.files import sha256
 from crossfade.inference.formats import Format
 from crossfade.inference.graphs import NamedGraph, Run, Tensors
 from crossfade.inference.motion import MAX_BLEND_STRIDE
@@ -18,7 +19,6 @@ from crossfade.inference.patch_graphs import PATCH_GRAPHS, OnnxPatches, patch_ex
 from crossfade.inference.resizing import PlainAntialiasing
 from crossfade.inference.runtimes import load_onnx
 from crossfade.inference.scheduler import MAX_DISTORTION, MAX_NOVELTY
-from crossfade.io.files import sha256
 from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.frame.patchwise import Patchwise
 from crossfade.models.temporal.base import KeyFrameMemory

@@ -10,14 +10,14 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from crossfade.device import constant
+from crossfade.core.device import constant
 from crossfade.inference.averaging import Size
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.estimators import build_estimator
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.warp import inside_frame, warp
 from crossfade.models.frame.base import upsample
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.estimators import build_estimator
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.warp import inside_frame, warp
 
 COLOR_TOLERANCE = 0.1
 """Difference in color, for RGB in [0, 1], at which the likeness of a warped pixel has fallen to 1 / e."""

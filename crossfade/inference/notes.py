@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 
 from crossfade.data.dataset import MAX_STRETCH, STRETCHED, fitted_size, shrinking_note, stretch
 from crossfade.data.input_size import InputSize
-from crossfade.data.video.live import LiveVideo
-from crossfade.data.video.source import FrameSource
 from crossfade.inference.exported import ExportedModel
 from crossfade.inference.request import Request
 from crossfade.inference.stream import Prediction, is_steady
+from crossfade.media.video.live import LiveVideo
+from crossfade.media.video.source import FrameSource
 
 MAX_DRIFT_SECONDS = 0.2
 """Seconds by which frames of the overlay may be shown earlier or later without a note."""

@@ -24,13 +24,13 @@ from crossfade.inference.motion import (
     Motion,
     as_logits,
 )
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.frame.base import FrameModel, upsample
 from crossfade.models.frame.merged_classes import MergedClasses
 from crossfade.models.frame.patchwise import Patchwise
 from crossfade.models.temporal.base import KeyFrameMemory, Look, NoMemory
 from crossfade.models.temporal.memory.light_branch import grid_of
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
 
 RECALLED_DOUBT = 0.05
 """The doubt about a patch above which the memory classifies it."""

@@ -10,10 +10,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import final
 
-from crossfade.data.folders import real_path
-from crossfade.data.video.selection import ALL_FRAMES
-from crossfade.device import device_name
-from crossfade.errors import UserError
+from crossfade.core.device import device_name
+from crossfade.core.errors import UserError
+from crossfade.core.progress import ProgressBar
+from crossfade.core.threads import prefetched
 from crossfade.inference.inputs import DamagedInputError, Input, InputFrames, find_inputs, open_inputs
 from crossfade.inference.notes import InputNotes, Tally
 from crossfade.inference.outputs.base import Segmented, Write
@@ -26,8 +26,8 @@ from crossfade.inference.request import Summary as Summary
 from crossfade.inference.request import check_recorded
 from crossfade.inference.speed_advice import advise
 from crossfade.inference.stream import Segmenter
-from crossfade.progress import ProgressBar
-from crossfade.threads import prefetched
+from crossfade.media.folders import real_path
+from crossfade.media.video.selection import ALL_FRAMES
 
 
 def predict_video(request: Request, progress: bool = True) -> Summary:

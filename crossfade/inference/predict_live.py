@@ -8,15 +8,15 @@ from collections import deque
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 
-from crossfade.data.video.live import LiveVideo
-from crossfade.device import device_name
+from crossfade.core.device import device_name
+from crossfade.core.progress import ProgressBar
 from crossfade.inference.notes import Tally, live_notes, video_notes
 from crossfade.inference.outputs.base import Segmented
 from crossfade.inference.outputs.overlay import overlay_writer
 from crossfade.inference.request import Request, Summary
 from crossfade.inference.speed_advice import advise
 from crossfade.inference.stream import live_predictions
-from crossfade.progress import ProgressBar
+from crossfade.media.video.live import LiveVideo
 
 MAX_KEPT_DELAYS = 10_000
 """Number of most recent frames whose delay is kept."""

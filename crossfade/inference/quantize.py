@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 _OPS_WITH_WEIGHTS = ("Conv", "ConvTranspose", "MatMul", "Gemm")
 

@@ -13,11 +13,11 @@ from crossfade.inference.bounded import BoundedStream
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.motion import FollowingStream, Motion
 from crossfade.inference.scheduler import Key, Scheduler
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.frame.detailed_vit import DetailedViT
 from crossfade.models.frame.merged_classes import MergedClasses
 from crossfade.models.temporal.base import KeyFrameMemory, NoMemory
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
 
 
 class _Remembered(NamedTuple):

@@ -7,11 +7,8 @@ from dataclasses import dataclass, field
 from itertools import permutations
 from pathlib import Path
 
-from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS
-from crossfade.data.video.selection import ALL_FRAMES, Selection
-from crossfade.data.video.tracks import file_of
-from crossfade.data.video.writer import check_rate
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.core.files import sha256
 from crossfade.inference.averaging import ONCE, AveragingConfig
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.key_frames import KeyFrameTeacher
@@ -21,7 +18,10 @@ from crossfade.inference.outputs.coco import MIN_AREA, Coco
 from crossfade.inference.outputs.masks import Labels, Masks
 from crossfade.inference.outputs.overlay import Overlays, is_folder
 from crossfade.inference.stream import Segmenter
-from crossfade.io.files import sha256
+from crossfade.media.video.live import DEFAULT_RECONNECT_SECONDS
+from crossfade.media.video.selection import ALL_FRAMES, Selection
+from crossfade.media.video.tracks import file_of
+from crossfade.media.video.writer import check_rate
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.weight_files import module_hash
 

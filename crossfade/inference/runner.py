@@ -12,8 +12,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from crossfade.device import wait_for
-from crossfade.frozen.precision import Precision
+from crossfade.core.device import wait_for
 from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig, Size, WindowedStream
 from crossfade.inference.bounded import BoundedStream
 from crossfade.inference.exported import OnnxFrameModel
@@ -22,9 +21,10 @@ from crossfade.inference.memory_graphs import OnnxMemory
 from crossfade.inference.motion import FollowingStream, Motion
 from crossfade.inference.patches import PatchStream
 from crossfade.inference.remembering import RememberingStream
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.frame.merged_classes import MergedClasses
+from crossfade.models.frozen.precision import Precision
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
 
 Inputs = tuple[np.ndarray, Tensor, OpticalFlow | None]
 """A frame (H, W, 3) uint8, the same as the network's input (1, 3, h, w), and its optical flow to the frame before."""

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING
 import torch
 from torch import Tensor
 
-from crossfade.errors import UserError, first_line
+from crossfade.core.environment import only_float32
+from crossfade.core.errors import UserError, first_line
 from crossfade.inference.graphs import Run
-from crossfade.io.environment import only_float32
 
 if TYPE_CHECKING:
     import openvino

@@ -9,9 +9,9 @@ from typing import Any, final
 
 import numpy as np
 
-from crossfade.data.images import read_image
-from crossfade.errors import UserError
-from crossfade.io.files import png_bytes
+from crossfade.core.errors import UserError
+from crossfade.core.files import png_bytes
+from crossfade.media.images import read_image
 
 EXPECTED = "send JPEGs or PNGs in Base64, or the frames of one video as (T, H, W, 3) whole numbers from 0 to 255"
 

@@ -9,7 +9,7 @@ from torch import Tensor
 
 from crossfade.inference.averaging import AnyStream
 from crossfade.inference.motion import FLOW_CONFIG, FollowingStream, Motion, MotionTracker, as_logits
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.field import OpticalFlow
 
 PREVIOUS_WEIGHT = 0.8
 """Weight of the previous probabilities where the warped previous frame has the colors of the present one."""

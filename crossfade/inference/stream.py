@@ -15,14 +15,10 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from crossfade.core.device import choose_device, takes_threads
+from crossfade.core.errors import UserError
+from crossfade.core.threads import most_workers, overlapped, prefetched
 from crossfade.data.dataset import fitted_size, frame_to_tensor
-from crossfade.data.video.live import LiveVideo, Position
-from crossfade.data.video.reader import FrameSource
-from crossfade.data.video.sizes import shrunk
-from crossfade.device import choose_device, takes_threads
-from crossfade.errors import UserError
-from crossfade.frozen.encoder import find_frozen_vit
-from crossfade.frozen.precision import Precision, in_int8
 from crossfade.inference.averaging import ONCE, AveragingConfig
 from crossfade.inference.enlarging import confidence_at, label_map
 from crossfade.inference.enlarging import labels_at as labels_at  # programs import it from here
@@ -34,15 +30,19 @@ from crossfade.inference.key_frames import Forward, Frame, KeyFrameTeacher, both
 from crossfade.inference.motion import MotionTracker, as_logits
 from crossfade.inference.runner import Inputs, Output, Runner
 from crossfade.inference.steady import Smoother, are_neighbors, steady_logits
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.estimators import build_estimator
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.warp import forward_backward_validity
+from crossfade.media.video.live import LiveVideo, Position
+from crossfade.media.video.reader import FrameSource
+from crossfade.media.video.sizes import shrunk
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.third_party import can_run_in_threads
+from crossfade.models.frozen.encoder import find_frozen_vit
+from crossfade.models.frozen.precision import Precision, in_int8
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.estimators import build_estimator
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.warp import forward_backward_validity
-from crossfade.threads import most_workers, overlapped, prefetched
 
 FRAMES_AHEAD = 3
 """Number of prepared frames that may wait for the network."""

@@ -6,16 +6,16 @@ from collections.abc import Sequence
 import numpy as np
 import torch
 
+from crossfade.core.device import choose_device
+from crossfade.core.threads import parallel_map, per_thread
 from crossfade.data.dataset import Domain, Place, fitted_size
-from crossfade.device import choose_device
-from crossfade.frozen.encoder import find_frozen_vit
 from crossfade.inference.enlarging import labels_at
 from crossfade.inference.stream import prepared, segment
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.detailed_vit import shrink_of
 from crossfade.models.frame.third_party import can_run_in_threads
+from crossfade.models.frozen.encoder import find_frozen_vit
 from crossfade.models.temporal.base import NoMemory
-from crossfade.threads import parallel_map, per_thread
 
 
 def last_labels(model: Model, frames: Sequence[np.ndarray], device: str | None) -> np.ndarray:

@@ -5,10 +5,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Generic, NamedTuple, TypeVar
 
-from crossfade.data.images import image_range
-from crossfade.data.video.reader import FrameSource
 from crossfade.labels.assignment.picture_search import Copy
 from crossfade.labels.exports import AnnotatedImage, Annotations
+from crossfade.media.images import image_range
+from crossfade.media.video.reader import FrameSource
 
 Key = TypeVar("Key")
 """The type that identifies a frame, such as a path or (video, frame index)."""

@@ -9,19 +9,19 @@ from pathlib import Path
 
 import numpy as np
 
-from crossfade import visualization
+from crossfade.core.errors import UserError, error_context
+from crossfade.core.spacing import spread_evenly, spread_irregularly
+from crossfade.data import visualization
 from crossfade.data.checks import check_colors
-from crossfade.data.fonts import drawn_name
-from crossfade.data.images import read_image
 from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, UNPAINTED, LabelSpace, plain
 from crossfade.data.rest import is_background
-from crossfade.data.spacing import spread_evenly, spread_irregularly
-from crossfade.errors import UserError, error_context
 from crossfade.labels.classes.class_list import list_in, read_classes
 from crossfade.labels.exports.annotations import Annotations
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label, counted, short
 from crossfade.labels.subset import frame_size, shown_classes
+from crossfade.media.fonts import drawn_name
+from crossfade.media.images import read_image
 
 CHECKED_LABELS = 24
 """Number of labels that are read and checked up front."""

@@ -6,13 +6,13 @@ from collections.abc import Iterable, Sequence
 
 import numpy as np
 
-from crossfade.data.images import image_size
+from crossfade.core.progress import ProgressBar
+from crossfade.core.spacing import spread_irregularly
 from crossfade.data.label_space import IGNORE
-from crossfade.data.spacing import spread_irregularly
 from crossfade.labels.classes.id_table import IdTable
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Batch, Label, counted, short
-from crossfade.progress import ProgressBar
+from crossfade.media.images import image_size
 
 RARE_SHARE, ENOUGH_CLIPS = 0.04, 40
 """A class is rare in a sample if less than this share of its clips show it, and fewer than this number."""

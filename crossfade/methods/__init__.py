@@ -3,12 +3,12 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from crossfade.core.errors import UserError, unknown_name
+from crossfade.core.migrations.keys import present_options
+from crossfade.core.registry import load_classes
 from crossfade.data.clip import ClipNeeds
-from crossfade.errors import UserError, unknown_name
-from crossfade.legacy.renamed import present_options
 from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.models.video_network import VideoNetwork
-from crossfade.registry import load_classes
 
 _CLASSES = {
     "supervised": "supervised.Supervised",

@@ -9,7 +9,6 @@ from typing import Literal, final
 from torch import Tensor
 
 from crossfade.data.clip import Clip
-from crossfade.losses.entropy import entropy_loss, self_information
 from crossfade.methods.base import StepOutput
 from crossfade.methods.components.adversarial import (
     HEADS,
@@ -18,6 +17,7 @@ from crossfade.methods.components.adversarial import (
     Discriminators,
     discriminator_size,
 )
+from crossfade.models.losses.entropy import entropy_loss, self_information
 from crossfade.models.video_network import VideoNetwork, VideoOutput
 
 

@@ -27,13 +27,13 @@ import torch
 from pydantic import BaseModel, model_validator
 from torch import Tensor, nn
 
+from crossfade.core.validation import Section
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.dataset import Clips
 from crossfade.data.transforms.geometric import Placement
-from crossfade.losses.cross_entropy import balanced_weights
 from crossfade.methods.components.ema_teacher import OfflineConfig, TeacherSource
+from crossfade.models.losses.cross_entropy import balanced_weights
 from crossfade.models.video_network import VideoNetwork
-from crossfade.validation import Section
 
 
 class MethodConfig(Section):

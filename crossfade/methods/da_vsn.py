@@ -20,8 +20,8 @@ from pydantic import NonNegativeFloat
 from torch import Tensor
 
 from crossfade.data.clip import Clip, ClipNeeds
-from crossfade.losses.temporal_consistency import confident_consistency
-from crossfade.losses.weight_discrepancy import weight_discrepancy
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.warp import splat, warp
 from crossfade.methods.base import StepOutput
 from crossfade.methods.components.adversarial import (
     HEADS,
@@ -32,9 +32,9 @@ from crossfade.methods.components.adversarial import (
 )
 from crossfade.methods.components.forward import frame_before
 from crossfade.models.frame.base import FrameOutput
+from crossfade.models.losses.temporal_consistency import confident_consistency
+from crossfade.models.losses.weight_discrepancy import weight_discrepancy
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.warp import splat, warp
 
 
 class DAVSNConfig(AdversarialConfig):

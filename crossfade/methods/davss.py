@@ -12,19 +12,19 @@ import torch
 from pydantic import Field, NonNegativeFloat
 from torch import Tensor, nn
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.transforms.geometric import GeometricConfig, geometric
 from crossfade.data.transforms.photometric import NO_PHOTOMETRIC, PhotometricConfig, photometric
-from crossfade.errors import UserError
-from crossfade.losses.cross_entropy import cross_entropy
-from crossfade.losses.davss import correction_loss, distortion_loss, optical_flow_loss, semantic_loss
+from crossfade.data.visualization import mixed_figure
 from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.forward import run_frames
 from crossfade.models.batch_norm import train_only
 from crossfade.models.frame.base import best_classes
+from crossfade.models.losses.cross_entropy import cross_entropy
+from crossfade.models.losses.davss import correction_loss, distortion_loss, optical_flow_loss, semantic_loss
 from crossfade.models.temporal.davss import DAVSS
 from crossfade.models.video_network import VideoNetwork
-from crossfade.visualization import mixed_figure
 
 Stage = Literal["optical_flow", "distortion", "correction"]
 

@@ -18,26 +18,26 @@ import torch
 from pydantic import Field, NonNegativeFloat, PositiveInt, model_validator
 from torch import Tensor, nn
 
+from crossfade.core.errors import UserError
+from crossfade.core.validation import Section
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.rest import rest_class
 from crossfade.data.transforms.geometric import GeometricConfig, geometric
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric
 from crossfade.data.transforms.shapes import with_shapes
-from crossfade.errors import UserError
-from crossfade.losses.distillation import (
+from crossfade.methods.base import Method, MethodConfig, StepOutput
+from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy, statistics_needs
+from crossfade.methods.components.ema_teacher import TeacherSource, frozen_copy, missing_teacher, update_ema
+from crossfade.methods.components.forward import FrameReading, check_features, needs_of, read_at, supervised_terms
+from crossfade.models.losses.distillation import (
     class_distillation,
     pair_distillation,
     self_distillation,
     sequence_distillation,
 )
-from crossfade.losses.temporal_consistency import temporal_loss
-from crossfade.methods.base import Method, MethodConfig, StepOutput
-from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy, statistics_needs
-from crossfade.methods.components.ema_teacher import TeacherSource, frozen_copy, missing_teacher, update_ema
-from crossfade.methods.components.forward import FrameReading, check_features, needs_of, read_at, supervised_terms
+from crossfade.models.losses.temporal_consistency import temporal_loss
 from crossfade.models.video_network import VideoNetwork, VideoOutput
 from crossfade.teachers.config import OfflineConfig
-from crossfade.validation import Section
 
 
 @final

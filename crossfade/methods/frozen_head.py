@@ -15,19 +15,19 @@ import torch
 from numpy.typing import NDArray
 from pydantic import Field, NonNegativeFloat, PositiveFloat, PositiveInt, field_validator
 
+from crossfade.core.device import takes_threads
+from crossfade.core.errors import UserError
+from crossfade.core.progress import ProgressBar
+from crossfade.core.threads import parallel_map
 from crossfade.data.clip import Clip, ClipNeeds
-from crossfade.device import takes_threads
-from crossfade.errors import UserError
-from crossfade.frozen.encoder import find_frozen_vit, frozen_vit
-from crossfade.frozen.features import FeatureCache
-from crossfade.frozen.patches import MAX_PATCHES, WARMUP_STEPS, Patches, labeled_loss
-from crossfade.frozen.precision import Precision
 from crossfade.methods.base import Method, MethodConfig, Schedule, StepOutput
 from crossfade.methods.components.forward import for_encoder
+from crossfade.models.frozen.encoder import find_frozen_vit, frozen_vit
+from crossfade.models.frozen.features import FeatureCache
+from crossfade.models.frozen.patches import MAX_PATCHES, WARMUP_STEPS, Patches, labeled_loss
+from crossfade.models.frozen.precision import Precision
 from crossfade.models.video_network import VideoNetwork
-from crossfade.progress import ProgressBar
 from crossfade.teachers.config import TeacherSource
-from crossfade.threads import parallel_map
 
 BATCH = 512
 """Patches of the target in a step, or of the source if there is no teacher."""

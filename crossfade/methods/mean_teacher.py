@@ -19,6 +19,7 @@ import torch
 from pydantic import Field, field_validator
 from torch import Tensor
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE, Clip, ClipNeeds
 from crossfade.data.dataset import Clips
 from crossfade.data.sampler import collate
@@ -26,10 +27,6 @@ from crossfade.data.transforms.geometric import GeometricConfig
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric
 from crossfade.data.transforms.target_style import recolored
 from crossfade.data.transforms.zoomed_crop import zoomed_crops
-from crossfade.errors import UserError
-from crossfade.frozen.patches import batch_loss
-from crossfade.losses.cross_entropy import cross_entropy
-from crossfade.losses.dice import dice_loss
 from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.ema_teacher import TeacherSource, frozen_copy, update_ema
 from crossfade.methods.components.forward import enlarged_cross_entropy
@@ -39,6 +36,9 @@ from crossfade.methods.components.whole_frames import WholeFrames
 from crossfade.models.batch_norm import batch_norms, copy_statistics
 from crossfade.models.frame.base import FrameOutput
 from crossfade.models.frame.detailed_vit import find_detailed
+from crossfade.models.frozen.patches import batch_loss
+from crossfade.models.losses.cross_entropy import cross_entropy
+from crossfade.models.losses.dice import dice_loss
 from crossfade.models.video_network import VideoNetwork
 
 AUX_WEIGHT = 0.5

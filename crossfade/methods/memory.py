@@ -13,26 +13,26 @@ import torch.nn.functional as F
 from pydantic import Field, NonNegativeFloat, PositiveFloat, PositiveInt
 from torch import Tensor
 
+from crossfade.core.device import takes_threads
+from crossfade.core.errors import NoVideoError, UserError
+from crossfade.core.progress import ProgressBar
+from crossfade.core.spacing import spread_evenly
+from crossfade.core.threads import parallel_map
 from crossfade.data.clip import Clip, ClipNeeds
-from crossfade.data.spacing import spread_evenly
-from crossfade.device import takes_threads
-from crossfade.errors import NoVideoError, UserError
-from crossfade.frozen.encoder import find_frozen_vit, frozen_vit
-from crossfade.frozen.features import FeatureCache
-from crossfade.frozen.precision import Precision
 from crossfade.methods.base import Method, MethodConfig, Schedule, StepOutput
 from crossfade.methods.components.forward import for_encoder
 from crossfade.methods.components.memory_examples import End, Shot, Target, continuous_shots, ends_of, with_source
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.frame.base import upsample
 from crossfade.models.frame.detailed_vit import find_detailed
+from crossfade.models.frozen.encoder import find_frozen_vit, frozen_vit
+from crossfade.models.frozen.features import FeatureCache
+from crossfade.models.frozen.precision import Precision
 from crossfade.models.shipped import model_path
 from crossfade.models.temporal.memory.carriers import Cells, positions, rows_of, sampled
 from crossfade.models.temporal.memory.light_branch import grid_of
 from crossfade.models.temporal.memory.module import Memory
 from crossfade.models.video_network import VideoNetwork
-from crossfade.progress import ProgressBar
-from crossfade.threads import parallel_map
 
 LIGHT_MODEL = "street-lite0"
 """The model whose first stages are the light branch; it comes with crossfade, so nothing is downloaded."""

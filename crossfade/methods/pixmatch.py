@@ -13,10 +13,10 @@ from typing import Literal, final
 from pydantic import Field, NonNegativeFloat, field_validator
 from torch import Tensor
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric_frames
 from crossfade.data.transforms.target_style import swap_amplitude
-from crossfade.errors import UserError
 from crossfade.methods.components.ema_teacher import TeacherConfig
 from crossfade.methods.components.forward import newest, supervised_terms, with_now_labels
 from crossfade.methods.components.mixing import Layer, Mixed, box_mask, compose, rolled, whole

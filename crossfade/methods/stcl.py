@@ -26,14 +26,10 @@ import torch
 from pydantic import Field, NonNegativeFloat, PositiveInt, model_validator
 from torch import Tensor
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE, Clip, ClipNeeds
 from crossfade.data.transforms.photometric import as_input, photometric_frames, wrapped
 from crossfade.data.transforms.target_style import transfer_color
-from crossfade.errors import UserError
-from crossfade.frozen.patches import batch_loss
-from crossfade.losses.cross_entropy import cross_entropy
-from crossfade.losses.dice import dice_loss
-from crossfade.losses.temporal_consistency import temporal_loss
 from crossfade.methods.components.category_alignment import AlignmentConfig, CategoryAlignment
 from crossfade.methods.components.cross_domain_mixing import (
     BlendConfig,
@@ -69,6 +65,10 @@ from crossfade.methods.components.self_training_method import (
 from crossfade.methods.components.whole_frames import WholeFrames
 from crossfade.models.batch_norm import copy_statistics
 from crossfade.models.frame.base import Edits
+from crossfade.models.frozen.patches import batch_loss
+from crossfade.models.losses.cross_entropy import cross_entropy
+from crossfade.models.losses.dice import dice_loss
+from crossfade.models.losses.temporal_consistency import temporal_loss
 from crossfade.models.video_network import VideoNetwork, VideoOutput
 
 

@@ -12,12 +12,12 @@ from crossfade.data.dataset import Clips
 from crossfade.data.transforms.geometric import GeometricConfig, geometric
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric
 from crossfade.data.transforms.target_style import TargetStyleConfig, with_target_style
-from crossfade.losses.cross_entropy import Denominator
 from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy
 from crossfade.methods.components.ema_teacher import frozen_copy, ramped_decay, update_ema
 from crossfade.methods.components.forward import needs_of, supervised_terms
 from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
+from crossfade.models.losses.cross_entropy import Denominator
 from crossfade.models.video_network import VideoNetwork
 
 

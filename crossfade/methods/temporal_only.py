@@ -13,14 +13,14 @@ from typing import Literal, final
 import torch
 from torch import Tensor
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip, ClipNeeds
-from crossfade.errors import UserError
-from crossfade.frozen.encoder import find_frozen_vit, frozen_vit
-from crossfade.frozen.features import FeatureCache
-from crossfade.frozen.precision import Precision
 from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.forward import enlarged_cross_entropy
 from crossfade.models.frame.base import FrameOutput, resized_labels
+from crossfade.models.frozen.encoder import find_frozen_vit, frozen_vit
+from crossfade.models.frozen.features import FeatureCache
+from crossfade.models.frozen.precision import Precision
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
 

@@ -8,7 +8,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn.modules.batchnorm import _BatchNorm
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 Item = TypeVar("Item")
 

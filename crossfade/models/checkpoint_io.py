@@ -14,21 +14,21 @@ from pydantic import BaseModel, Field, PositiveInt, StrictBool, model_validator
 from safetensors import SafetensorError
 from safetensors.torch import load, save
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_path, read_json, sha256, write_json
+from crossfade.core.migrations.keys import upgraded_description, upgraded_weights
+from crossfade.core.validation import validated
 from crossfade.data.input_size import InputSize, Resizing
 from crossfade.data.label_space import LabelSpace
-from crossfade.errors import UserError
-from crossfade.io.files import atomic_path, read_json, sha256, write_json
-from crossfade.legacy.renamed import upgraded_description, upgraded_weights
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.models.model_card import model_card
 from crossfade.models.video_network import VideoNetwork
-from crossfade.validation import validated
 
 WEIGHTS, DESCRIPTION, CARD = "model.safetensors", "model.json", "README.md"
 ENCODER = ("frame.encoder.", "frame.inner.encoder.", "frame.coarse.encoder.", "frame.inner.coarse.encoder.")
 """The prefixes of the encoder's keys in a state dict."""
 FORMAT = 2
-"""Version of model.json; folders without one are upgraded when they are read (`crossfade.legacy.renamed`)."""
+"""Version of model.json; folders without one are upgraded when they are read (`crossfade.core.migrations.keys`)."""
 
 _Byte = Annotated[int, Field(ge=0, le=255)]
 

@@ -7,12 +7,12 @@ import torch
 from torch import Tensor, nn
 from torch.overrides import TorchFunctionMode
 
+from crossfade.core.validation import Section
 from crossfade.models.frame import FrameModelConfig, build_frame_model
 from crossfade.models.frame.layers import speed_up_depthwise
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.video_network import VideoNetwork
-from crossfade.validation import Section
 
 
 class VideoNetworkConfig(Section):

@@ -10,7 +10,7 @@ from http.client import responses
 from pathlib import Path
 from typing import NamedTuple
 
-from crossfade.errors import DISK_BROKEN, DISK_FULL, first_line
+from crossfade.core.errors import DISK_BROKEN, DISK_FULL, first_line
 
 REVISIONS = {
     "facebook/dinov2-small": "ed25f3a31f01632728cabb09d1542f84ab7b0056",

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from crossfade.io.markdown import escape
+from crossfade.core.markdown import escape
 
 UNKNOWN = "not recorded"
 OWN = "own"

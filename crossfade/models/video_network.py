@@ -8,9 +8,9 @@ from typing import final
 import torch
 from torch import Tensor, nn
 
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput, upsample
 from crossfade.models.temporal.base import KeyFrameMemory, NoMemory, Reading, Slot, TemporalModule
-from crossfade.optical_flow.field import OpticalFlow
 
 MAX_CONTEXT = 8
 """The frames after which a memory is about as accurate as it stays."""

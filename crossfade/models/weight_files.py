@@ -13,8 +13,8 @@ from safetensors import SafetensorError
 from safetensors.torch import load
 from torch import Tensor
 
-from crossfade.errors import UserError
-from crossfade.io.files import expanded, read_json, sha256
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded, read_json, sha256
 
 
 @dataclass(frozen=True)

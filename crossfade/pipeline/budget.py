@@ -3,7 +3,7 @@
 import logging
 from pathlib import Path
 
-from crossfade.config.load import FILE, parse, read_text
+from crossfade.core.yaml_files import FILE, parse, read_text
 
 _log = logging.getLogger(__name__)
 

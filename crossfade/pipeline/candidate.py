@@ -2,15 +2,15 @@
 
 from pathlib import Path
 
-from crossfade.config.schema import Params
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.checkpoint_io import DESCRIPTION, read_description
 from crossfade.pipeline.compare import read_comparison
+from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.logged import register
 from crossfade.pipeline.named_models import model_folder
-from crossfade.tracking.model import WEIGHTS_TAG, whole_weights
-from crossfade.tracking.registry import CANDIDATE, set_alias, versions
+from crossfade.training.tracking.model import WEIGHTS_TAG, whole_weights
+from crossfade.training.tracking.registry import CANDIDATE, set_alias, versions
 
 
 def register_candidate(pair: DomainPair, params: Params, model: str | None) -> None:

@@ -7,16 +7,17 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, final
 
-from crossfade.config.schema import Params
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, sha256, write_json
+from crossfade.core.spacing import spread_evenly
+from crossfade.core.steps import NOTE, inputs_of, make_once
+from crossfade.core.versions import VOTING
 from crossfade.data.dataset import Domain, Place
-from crossfade.data.spacing import spread_evenly
-from crossfade.errors import UserError
-from crossfade.io.files import read_json, sha256, write_json
-from crossfade.io.steps import NOTE, inputs_of, make_once
 from crossfade.methods import build_method, method_config
 from crossfade.models.checkpoint_io import DESCRIPTION, load_model, read_description
 from crossfade.models.frame.detailed_vit import find_detailed, reduced_size, shrink_of
 from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.fit import train
 from crossfade.pipeline.run import Run
@@ -31,18 +32,17 @@ from crossfade.teachers.overview import Understood, labeled_places
 from crossfade.teachers.regions.similarity import DomainEmbeddings
 from crossfade.teachers.select import varied_frames
 from crossfade.teachers.teach import TEACHER, Labeler, fitted_version, frames_to_label
-from crossfade.tracking.provenance import is_untrained, read_run
+from crossfade.teachers.vote import CANDIDATES
+from crossfade.teachers.vote.base import SOURCE_MODEL
+from crossfade.teachers.vote.disputes import Disputes
+from crossfade.teachers.vote.predictions import Predictor, StoredPredictions
+from crossfade.teachers.vote.regions import EXAMPLE_FRAMES, Embeddings, RegionJudge
+from crossfade.teachers.vote.student import Student
 from crossfade.training.config import Runtime
 from crossfade.training.distributed import make_accelerator
 from crossfade.training.domains import Domains
+from crossfade.training.tracking.provenance import is_untrained, read_run
 from crossfade.training.trainer import Trainer
-from crossfade.versions import VOTING
-from crossfade.vote import CANDIDATES
-from crossfade.vote.base import SOURCE_MODEL
-from crossfade.vote.disputes import Disputes
-from crossfade.vote.predictions import Predictor, StoredPredictions
-from crossfade.vote.regions import EXAMPLE_FRAMES, Embeddings, RegionJudge
-from crossfade.vote.student import Student
 
 PREDICTIONS, REGIONS, DISPUTES = "predictions", "regions", "regions/disputes.json"
 """Where the stage's output has the probabilities and the disputed regions. Beside them are the candidates' models."""

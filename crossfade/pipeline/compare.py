@@ -6,14 +6,14 @@ from itertools import groupby
 from pathlib import Path
 from statistics import fmean
 
-from crossfade.config.published import read_published
-from crossfade.config.schema import Params, Recipe
-from crossfade.io.files import atomic_path
+from crossfade.core.files import atomic_path
+from crossfade.evaluation.published import read_published
+from crossfade.evaluation.report import Comparison, print_table, read_results, write_report
+from crossfade.evaluation.report.comparison import BASELINE
+from crossfade.pipeline.config.schema import Params, Recipe
 from crossfade.pipeline.workspace import Workspace
-from crossfade.report import Comparison, print_table, read_results, write_report
-from crossfade.report.comparison import BASELINE
-from crossfade.tracking.base import Tracker
-from crossfade.tracking.mlflow import tracked_run
+from crossfade.training.tracking.base import Tracker
+from crossfade.training.tracking.mlflow import tracked_run
 
 
 def read_comparison(workspace: Workspace, params: Params, name: str) -> Comparison:

@@ -11,21 +11,21 @@ from importlib.metadata import entry_points
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from crossfade.config.copies import originals
-from crossfade.config.extensions import GROUP
-from crossfade.config.load import FILE
-from crossfade.config.paths import FILE as PATHS
-from crossfade.config.paths import NO_SOURCE
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_path, expanded
+from crossfade.core.migrations.keys import warn_once
+from crossfade.core.yaml_files import FILE
 from crossfade.data.files import file_states
-from crossfade.errors import UserError
-from crossfade.io.files import atomic_path, expanded
-from crossfade.legacy.renamed import warn_once
+from crossfade.pipeline.config.copies import originals
+from crossfade.pipeline.config.extensions import GROUP
+from crossfade.pipeline.config.paths import FILE as PATHS
+from crossfade.pipeline.config.paths import NO_SOURCE
 from crossfade.pipeline.workspace import Workspace
-from crossfade.tracking.database import tracking_uri
-from crossfade.tracking.relocation import follow_project
+from crossfade.training.tracking.database import tracking_uri
+from crossfade.training.tracking.relocation import follow_project
 
 if TYPE_CHECKING:
-    from crossfade.config.schema import Params
+    from crossfade.pipeline.config.schema import Params
 
 LIBRARY = Path(__file__).parents[1]
 
@@ -41,7 +41,7 @@ def check(workspace: Workspace) -> None:
     known = note.read_text(encoding="utf-8", errors="replace") if note.is_file() else ""
     if known and known == _state(workspace, known.split("\n")[1:]):
         return
-    from crossfade.config.schema import read_params
+    from crossfade.pipeline.config.schema import read_params
     from crossfade.pipeline.versions import update_versions
 
     params = read_params(workspace.root / FILE)

@@ -17,22 +17,22 @@ from typing import Literal
 import numpy as np
 import torch
 
-from crossfade import visualization
-from crossfade.config.schema import Params
+from crossfade.core.errors import UserError, unknown_name
+from crossfade.core.files import expanded
+from crossfade.core.spacing import evenly_spaced, spread_irregularly
+from crossfade.data import visualization
 from crossfade.data.checks import check_files, check_optical_flow, check_times, check_videos, count_classes
 from crossfade.data.dataset import STRETCHED, Domain, stretch
-from crossfade.data.folders import existing_folder
 from crossfade.data.manifest import UNLABELED, Manifest, optical_flow_file
-from crossfade.data.spacing import evenly_spaced, spread_irregularly
-from crossfade.errors import UserError, unknown_name
-from crossfade.io.files import expanded
 from crossfade.labels.matches import counted
+from crossfade.media.folders import existing_folder
+from crossfade.media.optical_flow.archive import OpticalFlowArchive
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.sanity import find_misalignment, to_tensor
+from crossfade.media.optical_flow.warp import warp
 from crossfade.methods import Method, MethodConfig, build_method
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
-from crossfade.optical_flow.archive import OpticalFlowArchive
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.sanity import find_misalignment, to_tensor
-from crossfade.optical_flow.warp import warp
+from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.index import NO_COMMON_CLASS
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 from crossfade.training.config import TrainingConfig

@@ -6,18 +6,18 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, final
 
-from crossfade.config.experiments import DEFAULT, experiment_text
-from crossfade.config.schema import FILE, Pair, Params, check_params, read_params
+from crossfade.core.errors import UserError, unknown_name
+from crossfade.core.files import read_json
+from crossfade.core.spacing import evenly_spaced
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.labels_apart import APART
 from crossfade.data.manifest import Frame, Manifest
 from crossfade.data.shards import shards_folder
-from crossfade.data.spacing import evenly_spaced
 from crossfade.datasets import DATASETS
-from crossfade.errors import UserError, unknown_name
 from crossfade.evaluation.config import EvaluationDomain
-from crossfade.io.files import read_json
+from crossfade.pipeline.config.experiments import DEFAULT, experiment_text
+from crossfade.pipeline.config.schema import FILE, Pair, Params, check_params, read_params
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 

@@ -12,11 +12,11 @@ from itertools import product
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from crossfade.errors import DownloadError
+from crossfade.core.errors import DownloadError
 from crossfade.pipeline.workspace import LEFT_OUT, STAND_IN, Workspace
 
 if TYPE_CHECKING:
-    from crossfade.config.schema import Network
+    from crossfade.pipeline.config.schema import Network
     from crossfade.teachers.foundation_options import FoundationOptions
 
 _log = logging.getLogger(__name__)
@@ -29,7 +29,7 @@ def retry_downloads(workspace: Workspace) -> None:
     }
     if not marked:
         return
-    from crossfade.config.schema import FILE, read_params
+    from crossfade.pipeline.config.schema import FILE, read_params
     from crossfade.pipeline.versions import count_attempt
     from crossfade.teachers.foundation_options import FoundationOptions
     from crossfade.teachers.model import ModelOptions
@@ -77,8 +77,8 @@ def _download_network(network: "Network", root: Path) -> None:
 
 
 def _download_foundation(config: "FoundationOptions", stand_ins: Sequence[Path], root: Path) -> None:
-    from crossfade.frozen.encoder import ENCODERS
     from crossfade.models.frame.encoders import create_body
+    from crossfade.models.frozen.encoder import ENCODERS
     from crossfade.teachers.encoded import ANY_SIZE
     from crossfade.teachers.names.siglip import SIGLIP
     from crossfade.teachers.regions.sam import SAM

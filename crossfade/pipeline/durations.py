@@ -16,21 +16,21 @@ from typing import final
 
 import torch
 
-from crossfade.config.schema import Continued, Pair, Params
+from crossfade.core.errors import UserError
 from crossfade.data.manifest import Manifest
 from crossfade.datasets.street.towns import TOWNS
-from crossfade.errors import UserError
-from crossfade.frozen.precision import Precision
 from crossfade.methods import MethodConfig
 from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.methods.mean_teacher import MeanTeacherConfig
 from crossfade.methods.memory import TrainMemoryConfig
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frozen.precision import Precision
+from crossfade.pipeline.config.schema import Continued, Pair, Params
 from crossfade.pipeline.footprint import as_far_as_possible, frames_per_step, size_of
 from crossfade.pipeline.workspace import Workspace, is_missing
 from crossfade.teachers.foundation_options import FoundationOptions
+from crossfade.teachers.vote import CANDIDATES
 from crossfade.training.config import TrainingConfig
-from crossfade.vote import CANDIDATES
 
 TRANSFORMERS = {"dinov2": (12, 384), "dinov2-small": (12, 384), "dinov2-base": (12, 768), "dinov2-large": (24, 1024)}
 """The depth and the width of each encoder; any other is taken to be as large as dinov2-base."""

@@ -11,21 +11,9 @@ from typing import Any
 import numpy as np
 import torch
 
-from crossfade import visualization
-from crossfade.config.schema import Params
-from crossfade.data.dataset import Domain, fitted_size, frame_to_tensor, resize_labels
-from crossfade.data.input_size import InputSize
-from crossfade.data.manifest import Frame
-from crossfade.data.spacing import spread_evenly
-from crossfade.device import choose_device
-from crossfade.errors import UserError
-from crossfade.evaluation.changes import COMPARED_FRAMES, Changes, describe, mean_consistency
-from crossfade.evaluation.evaluator import Options, evaluate
-from crossfade.evaluation.keyframes import with_distances
-from crossfade.evaluation.labeled_frames import LabeledFrames, find_labeled_frames
-from crossfade.evaluation.result import DIFFERENCES, Evaluation
-from crossfade.evaluation.tradeoff import Tradeoff
-from crossfade.io.files import (
+from crossfade.core.device import choose_device
+from crossfade.core.errors import UserError
+from crossfade.core.files import (
     DAMAGED_ZIP,
     atomic_folder,
     atomic_path,
@@ -35,24 +23,36 @@ from crossfade.io.files import (
     write_json,
     write_png,
 )
-from crossfade.losses.alignment import class_centroids
-from crossfade.metrics.domain_gap import FOLDS, CategoryFeatures, domain_gap
-from crossfade.metrics.numbers import NUMBERS
+from crossfade.core.progress import tracked
+from crossfade.core.spacing import spread_evenly
+from crossfade.core.versions import TRAINED_BY
+from crossfade.data import visualization
+from crossfade.data.dataset import Domain, fitted_size, frame_to_tensor, resize_labels
+from crossfade.data.input_size import InputSize
+from crossfade.data.manifest import Frame
+from crossfade.evaluation.changes import COMPARED_FRAMES, Changes, describe, mean_consistency
+from crossfade.evaluation.evaluator import Options, evaluate
+from crossfade.evaluation.keyframes import with_distances
+from crossfade.evaluation.labeled_frames import LabeledFrames, find_labeled_frames
+from crossfade.evaluation.metrics.domain_gap import FOLDS, CategoryFeatures, domain_gap
+from crossfade.evaluation.metrics.numbers import NUMBERS
+from crossfade.evaluation.result import DIFFERENCES, Evaluation
+from crossfade.evaluation.tradeoff import Tradeoff
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model
 from crossfade.models.frame.base import best_classes
+from crossfade.models.losses.alignment import class_centroids
 from crossfade.models.starting_weights import with_classes
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.oracle import SEEN, unseen_by
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.workspace import LEFT_OUT, SOURCE, TARGET, Workspace
-from crossfade.progress import tracked
-from crossfade.tracking.base import NoTracker, Tracker
-from crossfade.tracking.mlflow import open_tracker
-from crossfade.tracking.provenance import is_untrained, read_run
 from crossfade.training.checkpoint import fingerprint
-from crossfade.versions import TRAINED_BY
+from crossfade.training.tracking.base import NoTracker, Tracker
+from crossfade.training.tracking.mlflow import open_tracker
+from crossfade.training.tracking.provenance import is_untrained, read_run
 
 SCORES = ("miou", "temporal_consistency")
 """The metrics that `dvc metrics show` lists; all others are only in the metrics file."""
@@ -432,6 +432,6 @@ def _record(tracker: Tracker, result: Evaluation, pictures: Path) -> None:
         if (pictures / name).is_file():
             tracker.file(pictures / name, "evaluation")
     if scored and not isinstance(tracker, NoTracker):
-        from crossfade.report.figures import confusion_figure, figure_image
+        from crossfade.evaluation.report.figures import confusion_figure, figure_image
 
         tracker.figure("confusion", figure_image(confusion_figure(result.confusion, list(result.classes))))

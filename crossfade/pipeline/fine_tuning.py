@@ -10,8 +10,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
+from crossfade.core.files import atomic_folder
 from crossfade.data.dataset import Domain
-from crossfade.io.files import atomic_folder
 from crossfade.methods.mean_teacher import MeanTeacherConfig
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.video_network import VideoNetwork

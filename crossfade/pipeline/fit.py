@@ -3,19 +3,19 @@
 from dataclasses import replace
 from pathlib import Path
 
-from crossfade.io.files import atomic_folder
+from crossfade.core.files import atomic_folder
 from crossfade.methods.base import Method
 from crossfade.models.checkpoint_io import read_description, save_head, save_model
 from crossfade.pipeline.logged import log_model
 from crossfade.pipeline.oracle import SEEN, labeled_checksums, oracle_target
 from crossfade.pipeline.run import Run
 from crossfade.pipeline.unrecorded_results import keep_until_recorded
-from crossfade.tracking.base import NoTracker, Tracker
-from crossfade.tracking.mlflow import open_tracker
-from crossfade.tracking.provenance import write_run
 from crossfade.training.checkpoint import fingerprint, training_inputs
 from crossfade.training.domains import TrainingPair
 from crossfade.training.mirror import mirrored
+from crossfade.training.tracking.base import NoTracker, Tracker
+from crossfade.training.tracking.mlflow import open_tracker
+from crossfade.training.tracking.provenance import write_run
 from crossfade.training.trainer import Trainer
 
 

@@ -13,15 +13,15 @@ import torch.nn.functional as F
 from torch import Tensor, UntypedStorage, nn
 from torch.overrides import TorchFunctionMode
 
-from crossfade.config.schema import Pair
+from crossfade.core.errors import first_line
 from crossfade.data.clip import Clip, ClipNeeds
-from crossfade.errors import first_line
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods import MethodConfig, build_method
 from crossfade.methods.base import Method
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.pipeline.config.schema import Pair
 from crossfade.training.config import TrainingConfig
 
 MIN_TRACED_PIXELS = 2**18

@@ -4,8 +4,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from crossfade.config.presets import with_presets
-from crossfade.config.schema import Pair
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_folder, read_json, sha256, write_json
+from crossfade.core.versions import INDEX, up_to_date
 from crossfade.data.checks import check_files, check_hashes, check_optical_flow, check_videos, count_classes
 from crossfade.data.dataset import Domain
 from crossfade.data.flips import describe_flips
@@ -14,11 +15,10 @@ from crossfade.data.labels_apart import APART
 from crossfade.data.manifest import UNLABELED, Manifest
 from crossfade.data.manifest_io import read_about
 from crossfade.datasets.own_lists import describe_other_list
-from crossfade.errors import UserError
-from crossfade.io.files import atomic_folder, read_json, sha256, write_json
+from crossfade.pipeline.config.presets import with_presets
+from crossfade.pipeline.config.schema import Pair
 from crossfade.pipeline.versions import adaptation_versions, table_version
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
-from crossfade.versions import INDEX, up_to_date
 
 NO_COMMON_CLASS = "no pixel of '{}' has a class of label space '{}': check the ids of its labels, or list other classes"
 

@@ -7,11 +7,12 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from crossfade.config.schema import Params
+from crossfade.core.files import read_json, sha256, write_json
+from crossfade.core.steps import NOTE, make_once
+from crossfade.core.versions import options_of
 from crossfade.data.dataset import Place
-from crossfade.io.files import read_json, sha256, write_json
-from crossfade.io.steps import NOTE, make_once
 from crossfade.pipeline.candidates import REGIONS, Labeling, store_candidates
+from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.teachers.config import VoteConfig
@@ -19,14 +20,13 @@ from crossfade.teachers.label import write_labels
 from crossfade.teachers.overview import PREVIEW, class_lines
 from crossfade.teachers.refine import surfaces_of, without_islands
 from crossfade.teachers.teach import LABELS, Labeler
-from crossfade.tracking.mlflow import open_tracker
-from crossfade.tracking.provenance import read_run
+from crossfade.teachers.vote.base import SOURCE_MODEL
+from crossfade.teachers.vote.count import Vote
+from crossfade.teachers.vote.doubts import doubt_notes, draw_doubts, open_doubts
 from crossfade.training.config import Runtime
 from crossfade.training.distributed import make_accelerator
-from crossfade.versions import options_of
-from crossfade.vote.base import SOURCE_MODEL
-from crossfade.vote.count import Vote
-from crossfade.vote.doubts import doubt_notes, draw_doubts, open_doubts
+from crossfade.training.tracking.mlflow import open_tracker
+from crossfade.training.tracking.provenance import read_run
 
 
 def label(

@@ -4,14 +4,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from crossfade.errors import UserError
-from crossfade.io.files import sha256
+from crossfade.core.errors import UserError
+from crossfade.core.files import sha256
 from crossfade.models.checkpoint_io import published_tensors, read_description
 from crossfade.pipeline.domain_pair import DomainPair
-from crossfade.tracking.base import Tracker
-from crossfade.tracking.model import WEIGHTS_TAG, whole_weights
-from crossfade.tracking.provenance import read_run
-from crossfade.tracking.registry import register_model
+from crossfade.training.tracking.base import Tracker
+from crossfade.training.tracking.model import WEIGHTS_TAG, whole_weights
+from crossfade.training.tracking.provenance import read_run
+from crossfade.training.tracking.registry import register_model
 
 
 def log_data(tracker: Tracker, pair: DomainPair, sides: Mapping[str, Mapping[str, Any]]) -> None:

@@ -6,22 +6,22 @@ from typing import Any
 
 import torch
 
-from crossfade.config.extensions import import_extensions
-from crossfade.config.load import FILE as PARAMS
-from crossfade.config.load import parse, read_text
+from crossfade.core.errors import UserError, unknown_name
+from crossfade.core.files import expanded
+from crossfade.core.results import recover
+from crossfade.core.yaml_files import FILE as PARAMS
+from crossfade.core.yaml_files import parse, read_text
 from crossfade.data.label_space import load_label_space
-from crossfade.errors import UserError, unknown_name
 from crossfade.inference.exported import is_exported, load_exported
-from crossfade.io.files import expanded
-from crossfade.io.results import recover
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model, read_description
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.shipped import shipped_models
 from crossfade.models.third_party import is_own, is_repository, load_own_model, own_model_folder
 from crossfade.models.third_party.facts import GIVEN, as_input_size
+from crossfade.pipeline.config.extensions import import_extensions
 from crossfade.pipeline.workspace import Workspace
-from crossfade.tracking.registry import MODEL_URI_PREFIXES, download_model
+from crossfade.training.tracking.registry import MODEL_URI_PREFIXES, download_model
 
 TINY = "tiny-random"
 """Name of a small model with random weights; it shows how the API works and segments nothing."""

@@ -17,31 +17,31 @@ from typing import Self, final
 
 import torch
 
-from crossfade.config.schema import Params
+from crossfade.core.device import NVIDIA_DRIVER
+from crossfade.core.environment import is_on
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded
+from crossfade.core.progress import readable
+from crossfade.core.room import check_disk, check_memory, existing_parent, lack_of_memory
 from crossfade.data.dataset import fitted_size
 from crossfade.data.estimate_optical_flow import INDEX, missing_bytes
 from crossfade.data.manifest import Manifest
-from crossfade.data.room import check_disk, check_memory, existing_parent, lack_of_memory
-from crossfade.device import NVIDIA_DRIVER
-from crossfade.errors import UserError
-from crossfade.frozen.encoder import ENCODERS
-from crossfade.frozen.features import FEATURES, VARIABLE
-from crossfade.frozen.precision import Precision
-from crossfade.io.environment import is_on
-from crossfade.io.files import expanded
 from crossfade.methods import MethodConfig
 from crossfade.models.factory import VideoNetworkConfig
 from crossfade.models.frame import FrameModelConfig
+from crossfade.models.frozen.encoder import ENCODERS
+from crossfade.models.frozen.features import FEATURES, VARIABLE
+from crossfade.models.frozen.precision import Precision
+from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.footprint import Size, size_of, step_bytes
 from crossfade.pipeline.workspace import Workspace, is_missing
-from crossfade.progress import readable
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.encoded import ANY_SIZE, MIN_USED_SHARE
 from crossfade.teachers.foundation_options import FoundationOptions
-from crossfade.tracking.database import database_file, tracking_uri
+from crossfade.teachers.vote import CANDIDATES
 from crossfade.training.checkpoint import KEPT_CHECKPOINTS
 from crossfade.training.config import TrainingConfig
-from crossfade.vote import CANDIDATES
+from crossfade.training.tracking.database import database_file, tracking_uri
 
 LIBRARIES = 500 * 10**6
 """The bytes of memory that a stage has taken when it has imported torch and the other libraries."""

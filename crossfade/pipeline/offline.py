@@ -11,14 +11,14 @@ from typing import Any
 
 import torch
 
-from crossfade.config.schema import FILE, Params, Recipe, read_params
+from crossfade.core.migrations.projects import WITHOUT_TEACHERS, lacks_stage
+from crossfade.core.spacing import spread_evenly
 from crossfade.data.dataset import Domain
-from crossfade.data.spacing import spread_evenly
 from crossfade.inference.averaging import AveragingConfig
-from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_stage
 from crossfade.models.checkpoint_io import read_description
 from crossfade.models.shipped import model_path
 from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.config.schema import FILE, Params, Recipe, read_params
 from crossfade.pipeline.teachers import LoadedTeacher
 from crossfade.teachers.config import OfflineConfig
 from crossfade.teachers.label import write_pseudo_labels

@@ -5,20 +5,20 @@ from typing import Any
 
 from pydantic import BaseModel, ValidationError
 
-from crossfade.config.paths import location_keys
-from crossfade.config.schema import Params
+from crossfade.core.device import choose_device
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, sha256, write_json
+from crossfade.core.versions import up_to_date
 from crossfade.data.estimate_optical_flow import estimate_data_set, is_estimated
 from crossfade.data.manifest import Manifest
 from crossfade.data.manifest_io import FRAMES
 from crossfade.datasets import data_set_config, prepare_data_set
-from crossfade.device import choose_device
-from crossfade.errors import UserError
-from crossfade.io.files import read_json, sha256, write_json
+from crossfade.pipeline.config.paths import location_keys
+from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.dvc_lock import recorded_stages
 from crossfade.pipeline.index import index_pair, is_indexed
 from crossfade.pipeline.versions import data_set_version
 from crossfade.pipeline.workspace import Workspace
-from crossfade.versions import up_to_date
 
 
 def prepare_pair(workspace: Workspace, params: Params, name: str, workers: int = 1, device: str | None = None) -> None:

@@ -6,15 +6,15 @@ from pathlib import Path
 import numpy as np
 from torch import Tensor
 
+from crossfade.core.device import choose_device
+from crossfade.core.errors import UserError
 from crossfade.data.dataset import fitted_size, frame_to_tensor
 from crossfade.data.label_space import plain
-from crossfade.device import choose_device
-from crossfade.errors import UserError
-from crossfade.frozen.encoder import find_frozen_vit
-from crossfade.frozen.precision import Precision, ReducedEncoder
 from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model, read_description
 from crossfade.models.frame.merged_classes import UNKNOWN_CLASS_LOGIT
+from crossfade.models.frozen.encoder import find_frozen_vit
+from crossfade.models.frozen.precision import Precision, ReducedEncoder
 
 TEACHER_FOLDERS = (Path("models/teacher"), Path(".work/teacher"))
 """Where a result holds its teacher; one of the release 54e9d8d has only the second folder."""

@@ -9,11 +9,11 @@ from typing import Any, Literal
 
 import torch
 
-from crossfade.config.schema import Continued, Params, Recipe
+from crossfade.core.files import read_json, read_note
+from crossfade.core.migrations.projects import WITHOUT_TEACHERS, lacks_stage
+from crossfade.core.versions import TRAINED_BY, VOTING, options_of, up_to_date
 from crossfade.data.flips import without_flips
 from crossfade.data.label_space import OWN
-from crossfade.io.files import read_json, read_note
-from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_stage
 from crossfade.methods import MethodConfig
 from crossfade.methods.base import Method
 from crossfade.methods.mean_teacher import MeanTeacherConfig
@@ -25,6 +25,7 @@ from crossfade.models.starting_weights import class_merging, network_with_weight
 from crossfade.models.temporal import TemporalModuleConfig
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import weights_hash
+from crossfade.pipeline.config.schema import Continued, Params, Recipe
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.logged import log_data
 from crossfade.pipeline.offline import runnable_recipe
@@ -34,12 +35,11 @@ from crossfade.pipeline.workspace import LEFT_OUT, SOURCE
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.label import reading_version
 from crossfade.teachers.teach import LABELS
-from crossfade.tracking.base import Tracker
-from crossfade.tracking.provenance import read_run
+from crossfade.teachers.vote.base import SOURCE_MODEL, CandidateTraining
 from crossfade.training.checkpoint import fingerprint
 from crossfade.training.config import TrainingConfig
-from crossfade.versions import TRAINED_BY, VOTING, options_of, up_to_date
-from crossfade.vote.base import SOURCE_MODEL, CandidateTraining
+from crossfade.training.tracking.base import Tracker
+from crossfade.training.tracking.provenance import read_run
 
 RENDERED_LICENSE, OTHER_LICENSE = "rendered by crossfade, Apache-2.0", "see the terms of this data set"
 FINE_TUNING = "fine_tuning"

@@ -7,16 +7,17 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from crossfade.config.schema import Params
-from crossfade.device import choose_device
-from crossfade.frozen.precision import Precision
+from crossfade.core.device import choose_device
+from crossfade.core.files import atomic_path, read_note, write_json
+from crossfade.core.results import checksums
+from crossfade.core.steps import NOTE, make_once
+from crossfade.core.versions import CORRECTION, options_of, up_to_date
 from crossfade.inference.averaging import ONCE
-from crossfade.io.files import atomic_path, read_note, write_json
-from crossfade.io.results import checksums
-from crossfade.io.steps import NOTE, make_once
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model
+from crossfade.models.frozen.precision import Precision
 from crossfade.models.shipped import model_path
 from crossfade.models.starting_weights import with_classes
+from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.logged import log_data, log_model
 from crossfade.pipeline.versions import label_space_version, teacher_version
@@ -33,10 +34,9 @@ from crossfade.teachers.teach import (
     fitted_options,
     fitted_version,
 )
-from crossfade.tracking.mlflow import tracked_run
-from crossfade.tracking.provenance import write_run
 from crossfade.training.config import Runtime
-from crossfade.versions import CORRECTION, options_of, up_to_date
+from crossfade.training.tracking.mlflow import tracked_run
+from crossfade.training.tracking.provenance import write_run
 
 
 def teach(

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from crossfade.core.errors import DownloadError, UserError
+from crossfade.core.files import expanded, read_json
 from crossfade.data.dataset import Domain
-from crossfade.data.folders import existing_folder
 from crossfade.data.label_space import OWN
 from crossfade.data.manifest_io import hash_files
-from crossfade.errors import DownloadError, UserError
-from crossfade.io.files import expanded, read_json
+from crossfade.media.folders import existing_folder
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.shipped import FALLBACK_TEACHERS, model_path
 from crossfade.models.video_network import VideoNetwork

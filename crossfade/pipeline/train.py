@@ -6,20 +6,20 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from crossfade.config.schema import Continued, Params
+from crossfade.core.device import choose_device
+from crossfade.core.environment import is_on
+from crossfade.core.errors import DownloadError, NoVideoError, UserError, unknown_name
+from crossfade.core.files import atomic_folder, write_json
+from crossfade.core.migrations.projects import lacks_stage
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import Domain
-from crossfade.device import choose_device
-from crossfade.errors import DownloadError, NoVideoError, UserError, unknown_name
-from crossfade.frozen.features import FEATURES
-from crossfade.frozen.precision import in_int8
-from crossfade.io.environment import is_on
-from crossfade.io.files import atomic_folder, write_json
-from crossfade.legacy.projects import lacks_stage
 from crossfade.methods import build_method
 from crossfade.methods.base import Method
+from crossfade.models.frozen.features import FEATURES
+from crossfade.models.frozen.precision import in_int8
 from crossfade.pipeline.budget import warn_of_laptop_budget
 from crossfade.pipeline.candidates import store_candidates
+from crossfade.pipeline.config.schema import Continued, Params
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.fine_tuning import fine_tune
 from crossfade.pipeline.fit import train as train
@@ -33,11 +33,11 @@ from crossfade.pipeline.teachers import LoadedTeacher
 from crossfade.pipeline.unrecorded_results import entered_into_graph
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.teachers.label import overrule_labels
-from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
 from crossfade.training.diagnosis import PseudoLabelMonitor
 from crossfade.training.distributed import make_accelerator
 from crossfade.training.domains import Domains, TrainingPair, WithFewLabels, check_source, resized, with_pseudo_labels
+from crossfade.training.tracking.provenance import read_run
 from crossfade.training.trainer import Trainer
 
 _log = logging.getLogger(__name__)

@@ -16,9 +16,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from crossfade.config.schema import FILE, Params, read_params
-from crossfade.errors import UserError
-from crossfade.io.files import read_json, write_json
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, write_json
+from crossfade.pipeline.config.schema import FILE, Params, read_params
 from crossfade.pipeline.dvc_lock import recorded_stages
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace

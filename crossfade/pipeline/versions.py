@@ -20,28 +20,28 @@ from typing import Any
 
 from pydantic import BaseModel
 
-from crossfade.config.copies import originals
-from crossfade.config.load import parse, read_text, write_sections
-from crossfade.config.paths import FILE as PATHS
-from crossfade.config.paths import add_missing, location_keys, read_paths
-from crossfade.config.presets import uses_presets
-from crossfade.config.schema import FILE as PARAMS
-from crossfade.config.schema import NO_SOURCE, Network, read_params
+from crossfade.core.files import expanded, read_json, write_json
+from crossfade.core.versions import INDEX, PRESETS, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, VOTING, name_of
+from crossfade.core.yaml_files import parse, read_text, write_sections
 from crossfade.data.estimate_optical_flow import is_estimated
 from crossfade.data.files import files_version
 from crossfade.data.label_space import NAMELESS, OWN, LabelSpace, label_space_names, load_label_space
 from crossfade.data.manifest_places import note_place
 from crossfade.datasets import data_set_spec, input_states
-from crossfade.io.files import expanded, read_json, write_json
 from crossfade.models.checkpoint_io import read_description
 from crossfade.models.shipped import model_path
 from crossfade.models.weight_files import weights_hash
+from crossfade.pipeline.config.copies import originals
+from crossfade.pipeline.config.paths import FILE as PATHS
+from crossfade.pipeline.config.paths import add_missing, location_keys, read_paths
+from crossfade.pipeline.config.presets import uses_presets
+from crossfade.pipeline.config.schema import FILE as PARAMS
+from crossfade.pipeline.config.schema import NO_SOURCE, Network, read_params
 from crossfade.pipeline.dvc_lock import recorded_stages
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.label import reading_version
 from crossfade.teachers.teach import teacher_code
-from crossfade.versions import INDEX, PRESETS, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, VOTING, name_of
 
 Versions = dict[str, dict[str, Any]]
 """Section ("data_sets", "label_spaces", "networks", "teachers", "code") → name → version.

@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from crossfade.config.load import FILE, parse, read_text
-from crossfade.io.files import expanded
-from crossfade.legacy.projects import lacks_stage
+from crossfade.core.files import expanded
+from crossfade.core.migrations.projects import lacks_stage
+from crossfade.core.yaml_files import FILE, parse, read_text
 
 SOURCE, TARGET = "source", "target"
 LEFT_OUT = "left_out.json"

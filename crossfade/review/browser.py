@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from crossfade.io.lease import has_ended, this_process
+from crossfade.core.lease import has_ended, this_process
 
 PREFIX = "crossfade-review."
 """How the name of the private folder begins; the identifier of the process follows."""

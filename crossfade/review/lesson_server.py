@@ -13,18 +13,18 @@ import numpy as np
 from PIL import Image
 from pydantic import BaseModel, Field, NonNegativeInt
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import jpeg_bytes
+from crossfade.core.validation import validated
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.rest import rest_class
-from crossfade.errors import UserError
-from crossfade.io.files import jpeg_bytes
 from crossfade.review.web import PageServer
 from crossfade.teachers.answers.file import MAX_CORNERS, Fraction, version
 from crossfade.teachers.answers.lesson import QUESTIONS_PER_FRAME, Choice, Effect, Lesson, Taught
 from crossfade.teachers.answers.marks import SIDE, Mask, innermost
 from crossfade.teachers.answers.questions import next_question
-from crossfade.validation import validated
 
 OVERLAY_SIZE = 240, 320
 """About the size of the overlay; the teacher's regions are coarser still."""

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from crossfade.data.thumbnails import same_picture, thumbnail, to_text
-from crossfade.data.video.identity import find_video
-from crossfade.data.video.moments import Moment, read_clips
+from crossfade.core.errors import UserError
+from crossfade.core.files import DAMAGED_ZIP, jpeg_bytes, write_zip
+from crossfade.core.progress import ProgressBar
 from crossfade.datasets.footage.index import shrink
-from crossfade.errors import UserError
-from crossfade.io.files import DAMAGED_ZIP, jpeg_bytes, write_zip
-from crossfade.progress import ProgressBar
+from crossfade.media.thumbnails import same_picture, thumbnail, to_text
+from crossfade.media.video.identity import find_video
+from crossfade.media.video.moments import Moment, read_clips
 from crossfade.review.predictions import Predictions
 from crossfade.teachers.answers.frames import Seen, search_videos
 

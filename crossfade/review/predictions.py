@@ -11,19 +11,19 @@ from typing import NamedTuple, Self
 import cv2
 import numpy as np
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import DAMAGED_ZIP, atomic_path
+from crossfade.core.progress import ProgressBar
 from crossfade.data.dataset import fitted_size, resize_labels
 from crossfade.data.label_space import LabelSpace, label_space_names, load_label_space
-from crossfade.data.thumbnails import same_picture, thumbnail
-from crossfade.data.video.identity import content_id
-from crossfade.data.video.moments import Moment, read_clips
-from crossfade.errors import UserError
 from crossfade.inference.together import last_labels
-from crossfade.io.files import DAMAGED_ZIP, atomic_path
+from crossfade.media.thumbnails import same_picture, thumbnail
+from crossfade.media.video.identity import content_id
+from crossfade.media.video.moments import Moment, read_clips
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.starting_weights import with_classes
 from crossfade.models.third_party import with_distinct_classes
 from crossfade.models.weight_files import module_hash
-from crossfade.progress import ProgressBar
 from crossfade.teachers.answers.frames import FrameFinder
 
 PREDICTIONS = "predictions.npz"

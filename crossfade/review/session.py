@@ -13,9 +13,9 @@ from typing import NamedTuple, final
 
 import numpy as np
 
+from crossfade.core.errors import unknown_name
 from crossfade.data.clip import IGNORE
-from crossfade.data.thumbnails import to_text
-from crossfade.errors import unknown_name
+from crossfade.media.thumbnails import to_text
 from crossfade.review.estimate import MIN_ANSWERS, Estimate, GainEstimator
 from crossfade.review.predictions import Predictions, earlier_predictions
 from crossfade.review.strata import Strata

@@ -14,7 +14,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from importlib.resources import files
 from typing import Any, ClassVar
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 HOST = "127.0.0.1"
 FILES = {
@@ -86,7 +86,9 @@ class _Handler(BaseHTTPRequestHandler):
             return
         if route in FILES:
             name, kind = FILES[route]
-            self._send((files("crossfade.report") / "templates" / name).read_bytes(), f"{kind}; charset=utf-8")
+            self._send(
+                (files("crossfade.evaluation.report") / "templates" / name).read_bytes(), f"{kind}; charset=utf-8"
+            )
         elif route == "state":
             self._send_state()
         elif (jpeg := self.server.jpeg(route)) is not None:

@@ -4,7 +4,7 @@
 teacher, and `label` writes its pseudo-labels. An extension adds a kind with `TEACHERS["mine"] = Mine`.
 """
 
-from crossfade.registry import load_classes
+from crossfade.core.registry import load_classes
 from crossfade.teachers.base import Teacher
 
 _CLASSES = {

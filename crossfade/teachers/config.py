@@ -5,8 +5,8 @@ from typing import Annotated, Any, Literal, Self
 
 from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
 
-from crossfade.errors import DownloadError
-from crossfade.validation import Section
+from crossfade.core.errors import DownloadError
+from crossfade.core.validation import Section
 
 TeacherKind = Literal["ema", "frozen", "recipe", "model", "labels", "pseudo_labels"]
 USE_TEACHERS = (
@@ -124,7 +124,7 @@ class VoteConfig(Section):
     """Who votes on the pseudo-labels, and how the votes are counted.
 
     Attributes:
-        candidates: Keys of `crossfade.vote.CANDIDATES`.
+        candidates: Keys of `crossfade.teachers.vote.CANDIDATES`.
         scored_frames: The largest number of frames on which the scale consistency is measured.
         sharpness: A candidate's weight is 1 − its score to the minus this power; 0: the scores do not matter. Those
             that follow the teacher share the weight of their best one, and so do the others.

@@ -9,22 +9,22 @@ import torch
 from numpy.typing import NDArray
 from torch import Tensor
 
+from crossfade.core.device import takes_threads
+from crossfade.core.progress import ProgressBar
+from crossfade.core.threads import Item, parallel_map
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.extra_source import Parts
-from crossfade.device import takes_threads
-from crossfade.frozen.encoder import ENCODERS, frozen_vit
-from crossfade.frozen.features import FEATURES, Entry, FeatureCache
-from crossfade.frozen.patches import MAX_PATCHES, Patches
-from crossfade.frozen.precision import Precision
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.base import FrameModel, upsample
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
+from crossfade.models.frozen.encoder import ENCODERS, frozen_vit
+from crossfade.models.frozen.features import FEATURES, Entry, FeatureCache
+from crossfade.models.frozen.patches import MAX_PATCHES, Patches
+from crossfade.models.frozen.precision import Precision
 from crossfade.models.video_network import VideoNetwork
-from crossfade.progress import ProgressBar
 from crossfade.teachers.base import TeacherContext
-from crossfade.threads import Item, parallel_map
 
 ANY_SIZE = "dinov2"
 """The name that lets the teacher choose: DINOv2-base with an extra source, and otherwise DINOv2-small."""

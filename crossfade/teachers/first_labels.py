@@ -8,9 +8,9 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from crossfade.core.spacing import spread_irregularly
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.rest import rest_class
-from crossfade.data.spacing import spread_irregularly
 from crossfade.models.frame.base import best_classes, upsample
 from crossfade.teachers.names.findings import (
     CLEAR_LEAD,

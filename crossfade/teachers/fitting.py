@@ -15,14 +15,14 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from crossfade.core.spacing import spread_evenly
 from crossfade.data.dataset import Place
 from crossfade.data.extra_source import ExtraSource
 from crossfade.data.rest import rest_class
-from crossfade.data.spacing import spread_evenly
-from crossfade.frozen.encoder import frozen_vit
-from crossfade.frozen.patches import Patches
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.frame.base import best_classes
+from crossfade.models.frozen.encoder import frozen_vit
+from crossfade.models.frozen.patches import Patches
 from crossfade.models.shipped import model_path
 from crossfade.teachers.base import Log, TeacherContext, TeacherData
 from crossfade.teachers.encoded import ANY_SIZE, EncodedNetwork, build_network

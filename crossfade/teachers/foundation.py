@@ -16,14 +16,15 @@ from typing import Self, final
 import torch
 from torch import Tensor
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_path, expanded, write_png
+from crossfade.core.versions import CORRECTION, EXTRA_SOURCE, NAMING, name_of
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import UNLABELED
-from crossfade.errors import UserError
-from crossfade.frozen.encoder import frozen_vit
-from crossfade.io.files import atomic_path, expanded, write_png
 from crossfade.models.checkpoint_io import DESCRIPTION, load_model, read_description, save_head
 from crossfade.models.frame.base import FrameModel, upsample
+from crossfade.models.frozen.encoder import frozen_vit
 from crossfade.models.weight_files import weights_hash
 from crossfade.teachers.answers.file import ANSWERS, read_answers
 from crossfade.teachers.answers.learning import learn_answers
@@ -37,7 +38,6 @@ from crossfade.teachers.overview import UNCLAIMED, Understood
 from crossfade.teachers.published import WEIGHTS
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import SAM, RegionFinder
-from crossfade.versions import CORRECTION, EXTRA_SOURCE, NAMING, name_of
 
 UNANSWERED = "before_answers"
 """The folder within that of a corrected teacher that has its earlier head."""

@@ -5,8 +5,8 @@ from typing import Literal, Self
 
 from pydantic import Field, NonNegativeInt, PositiveInt
 
-from crossfade.errors import DownloadError
-from crossfade.frozen.encoder import ENCODERS
+from crossfade.core.errors import DownloadError
+from crossfade.models.frozen.encoder import ENCODERS
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.encoded import ANY_SIZE
 from crossfade.teachers.head import HeadConfig

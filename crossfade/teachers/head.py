@@ -10,8 +10,12 @@ import torch
 from pydantic import Field, NonNegativeFloat, NonNegativeInt, PositiveFloat, PositiveInt
 from torch import Tensor
 
+from crossfade.core.validation import Section
 from crossfade.data.clip import IGNORE
-from crossfade.frozen.patches import (
+from crossfade.models.batch_norm import batch_norms
+from crossfade.models.frame.base import FrameModel
+from crossfade.models.frame.frozen_vit import BLOCKS
+from crossfade.models.frozen.patches import (
     DROPOUT_GROUPS,
     MAX_PATCHES,
     WARMUP_STEPS,
@@ -20,12 +24,8 @@ from crossfade.frozen.patches import (
     decode,
     labeled_loss,
 )
-from crossfade.losses.alignment import class_centroids, mmd
-from crossfade.models.batch_norm import batch_norms
-from crossfade.models.frame.base import FrameModel
-from crossfade.models.frame.frozen_vit import BLOCKS
+from crossfade.models.losses.alignment import class_centroids, mmd
 from crossfade.teachers.base import Log
-from crossfade.validation import Section
 
 LABELING_ROUNDS = 2
 """How often the head labels the target's patches during self-training."""

@@ -4,11 +4,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
+from crossfade.core.errors import UserError
 from crossfade.data.dataset import Domain, stretch
-from crossfade.data.folders import is_hidden
-from crossfade.data.images import image_size
 from crossfade.data.manifest import Frame, Reading
-from crossfade.errors import UserError
+from crossfade.media.folders import is_hidden
+from crossfade.media.images import image_size
 
 ROUNDED = 1.05
 """Value of `stretch` up to which two sizes may be the same aspect ratio, rounded to whole pixels."""

@@ -11,20 +11,20 @@ import numpy as np
 import torch
 from numpy.typing import NDArray
 
+from crossfade.core.files import write_png
+from crossfade.core.progress import ProgressBar
+from crossfade.core.versions import RENUMBERING
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.label_space import POSITIONS, LabelSpace
 from crossfade.data.manifest import Video
-from crossfade.io.files import write_png
+from crossfade.media.optical_flow.warp import warp_labels
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.warp import warp_labels
-from crossfade.progress import ProgressBar
 from crossfade.teachers.base import Teacher
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.images import with_label_images
 from crossfade.teachers.refine import Refiner
 from crossfade.teachers.select import labeled_frames
-from crossfade.versions import RENUMBERING
 
 MIN_TRACKED_SHARE = 0.7
 """Share of a frame's pixels that optical flow has to reach. With less, frames are too far apart for it to be right."""

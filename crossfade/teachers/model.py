@@ -10,18 +10,18 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from crossfade.core.files import DAMAGED_ZIP, atomic_path
 from crossfade.data.dataset import Domain, Place, fitted_size, frame_to_tensor
 from crossfade.data.flips import without_flips
 from crossfade.data.label_space import LabelSpace
 from crossfade.inference.averaging import ONCE, AveragedStream, AveragingConfig
 from crossfade.inference.runner import frame_logits
-from crossfade.io.files import DAMAGED_ZIP, atomic_path
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.checkpoint_io import Model, load_model, read_description
 from crossfade.models.frame.base import upsample
 from crossfade.models.shipped import FALLBACK_TEACHERS, model_path
 from crossfade.models.starting_weights import class_merging, with_classes
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
 from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import TeacherOptions
 

@@ -9,10 +9,10 @@ import numpy as np
 from pydantic import BaseModel
 from torch import Tensor
 
+from crossfade.core.files import read_json, write_json
 from crossfade.data.clip import IGNORE
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, Place
-from crossfade.io.files import read_json, write_json
-from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.teachers.base import LabeledPoint, Teacher
 
 PREVIEW = "teacher_preview.jpg"

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from crossfade.core.errors import UserError
 from crossfade.data.rest import rest_class
-from crossfade.errors import UserError
 
 
 @dataclass(frozen=True)

@@ -7,16 +7,16 @@ from textwrap import shorten
 import cv2
 import numpy as np
 
-from crossfade import visualization
+from crossfade.core.files import atomic_path, jpeg_bytes
+from crossfade.core.spacing import spread_evenly
+from crossfade.data import visualization
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
-from crossfade.data.fonts import can_draw, drawn_name
-from crossfade.data.images import read_image
 from crossfade.data.rest import rest_class
-from crossfade.data.spacing import spread_evenly
-from crossfade.io.files import atomic_path, jpeg_bytes
+from crossfade.data.visualization import BACKGROUND, CUT_OUT_SIDE
+from crossfade.media.fonts import can_draw, drawn_name
+from crossfade.media.images import read_image
 from crossfade.teachers.overview import labeled_places
-from crossfade.visualization import BACKGROUND, CUT_OUT_SIDE
 
 COLUMNS, ROWS, HEIGHT = 4, 2, 240
 """How many frames the sheet shows, and their height in pixels."""

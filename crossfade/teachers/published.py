@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 import torch
 
-from crossfade.errors import DownloadError, UserError
-from crossfade.io.files import expanded
+from crossfade.core.errors import DownloadError, UserError
+from crossfade.core.files import expanded
 from crossfade.models.hub import cached_files, download_files, failure_of
 
 _log = logging.getLogger(__name__)

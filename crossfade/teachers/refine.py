@@ -15,9 +15,10 @@ import torch.nn.functional as F
 from numpy.typing import NDArray
 from torch import Tensor
 
+from crossfade.core.device import takes_threads
+from crossfade.core.spacing import spread_evenly
+from crossfade.core.threads import parallel_map, per_thread
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
-from crossfade.data.spacing import spread_evenly
-from crossfade.device import takes_threads
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.models.frame.base import best_classes
 from crossfade.models.frame.third_party import can_run_in_threads
@@ -27,7 +28,6 @@ from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.edges import snapped_to_edges
 from crossfade.teachers.model import probabilities
 from crossfade.teachers.regions.outlines import Outlines
-from crossfade.threads import parallel_map, per_thread
 
 PRIOR_FRAMES = 100
 """The largest number of frames that the spatial prior is estimated on."""

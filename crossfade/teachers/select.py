@@ -8,10 +8,10 @@ import cv2
 import numpy as np
 from numpy.typing import NDArray
 
+from crossfade.core.spacing import spread_evenly, spread_irregularly
+from crossfade.core.versions import TEACHING
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.scans import scan
-from crossfade.data.spacing import spread_evenly, spread_irregularly
-from crossfade.versions import TEACHING
 
 CANDIDATES_PER_FRAME = 12
 """At most so many frames are looked at for each one that is chosen, which bounds time and memory."""

@@ -9,12 +9,12 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from crossfade.core.errors import unknown_name
+from crossfade.core.spacing import spread_evenly
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.extra_source import ExtraSource, Parts
 from crossfade.data.scans import scan
-from crossfade.data.spacing import spread_evenly
-from crossfade.errors import unknown_name
 from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.teachers.base import TeacherData
 from crossfade.teachers.select import labeled_frames, varied_frames

@@ -9,10 +9,11 @@ from typing import Any, Self
 
 import numpy as np
 
+from crossfade.core.errors import DownloadError, UserError
+from crossfade.core.files import read_json, write_json
+from crossfade.core.versions import TEACHING, name_of
 from crossfade.data.dataset import Domain, Place
-from crossfade.errors import DownloadError, UserError
 from crossfade.inference.averaging import AveragingConfig
-from crossfade.io.files import read_json, write_json
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.base import LabeledPoint, Log, Teacher, TeacherContext, TeacherData
@@ -25,7 +26,6 @@ from crossfade.teachers.overview import PREVIEW, UNCLAIMED, Understood, class_ro
 from crossfade.teachers.preview import write_preview
 from crossfade.teachers.refine import Refiner
 from crossfade.teachers.select import varied_frames
-from crossfade.versions import TEACHING, name_of
 
 _log = logging.getLogger(__name__)
 

@@ -15,14 +15,14 @@ from typing import TYPE_CHECKING, Any, final
 
 import torch
 
-from crossfade.errors import UserError
-from crossfade.io.files import atomic_path
-from crossfade.io.lease import lease
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_path
+from crossfade.core.lease import lease
+from crossfade.core.versions import TRAINED_BY, options_of, up_to_date
 from crossfade.methods.base import Method
 from crossfade.models.checkpoint_io import check_finite
-from crossfade.tracking.base import flattened
 from crossfade.training.config import TrainingConfig
-from crossfade.versions import TRAINED_BY, options_of, up_to_date
+from crossfade.training.tracking.base import flattened
 
 if TYPE_CHECKING:
     from accelerate import Accelerator

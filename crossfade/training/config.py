@@ -6,10 +6,10 @@ from typing import Literal, Self
 
 from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
 
+from crossfade.core.validation import Section
 from crossfade.training.diagnosis import DeployedModelProbe, PseudoLabelMonitor
 from crossfade.training.optim import OptimizerConfig
 from crossfade.training.save_points import INTERVAL_STEPS
-from crossfade.validation import Section
 
 
 class TrainingConfig(Section):

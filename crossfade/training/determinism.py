@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator
 from torch import Tensor
 from torch.autograd.graph import Node
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip
-from crossfade.errors import UserError
 from crossfade.methods.base import Method
 
 NONDETERMINISTIC = {

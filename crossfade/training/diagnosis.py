@@ -18,13 +18,13 @@ import torch
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, resize_labels
 from crossfade.data.manifest import Frame
 from crossfade.data.transforms.crop import Windows
 from crossfade.data.transforms.geometric import Placement, transform
+from crossfade.evaluation.metrics.pseudo_label_quality import best_of, refinement
 from crossfade.methods.base import Method, PseudoLabelRecord
-from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.metrics.pseudo_label_quality import best_of, refinement
 from crossfade.models.video_network import VideoNetwork
 
 

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 import torch
 from torch import nn
 
-from crossfade.device import choose_device
-from crossfade.errors import UserError
+from crossfade.core.device import choose_device
+from crossfade.core.errors import UserError
 
 if TYPE_CHECKING:
     from accelerate import Accelerator

@@ -2,9 +2,9 @@
 
 from typing import NamedTuple, Protocol, final
 
+from crossfade.core.errors import NoVideoError, UserError
 from crossfade.data.clip import ClipNeeds
 from crossfade.data.dataset import ClipDataset, Clips, Domain, JoinedClips
-from crossfade.errors import NoVideoError, UserError
 from crossfade.methods.base import Method
 from crossfade.methods.components.self_training_method import SelfTrainingMethod
 

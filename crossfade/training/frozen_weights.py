@@ -8,7 +8,7 @@ from typing import Any, final
 import torch
 from torch import Tensor, nn
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 MIN_VALUES = 2**17
 """The size from which on a tensor is worth leaving out, such as each matrix of a DINOv2."""

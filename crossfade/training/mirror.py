@@ -10,8 +10,8 @@ from typing import final
 
 import fsspec
 
-from crossfade.errors import UserError
-from crossfade.io.files import atomic_path
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_path
 
 MIRROR_VARIABLE = "CROSSFADE_MIRROR"
 """The environment variable with the mirror's location: a folder, or any fsspec URL such as s3://bucket/name."""

@@ -6,9 +6,9 @@ import torch
 from pydantic import Field, NonNegativeFloat, NonNegativeInt, PositiveFloat, PositiveInt
 from torch import nn
 
+from crossfade.core.validation import Section
 from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.video_network import VideoNetwork
-from crossfade.validation import Section
 
 Schedule = Literal["poly", "step", "constant"]
 

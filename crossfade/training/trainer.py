@@ -17,15 +17,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 import numpy as np
 import torch
 
+from crossfade.core.device import deterministic_algorithms, warn_of_emulated_bf16
+from crossfade.core.environment import only_float32
+from crossfade.core.errors import UserError, error_context
+from crossfade.core.progress import StepProgress
 from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import Windows
-from crossfade.device import deterministic_algorithms, warn_of_emulated_bf16
-from crossfade.errors import UserError, error_context
-from crossfade.frozen.precision import FastestProducts, Precision
-from crossfade.io.environment import only_float32
 from crossfade.methods.base import Method, Schedule, StepOutput
-from crossfade.progress import StepProgress
-from crossfade.tracking.base import NoTracker, Tracker
+from crossfade.models.frozen.precision import FastestProducts, Precision
 from crossfade.training.checkpoint import Checkpoints, open_checkpoints, training_inputs
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.determinism import check_deterministic
@@ -35,6 +34,7 @@ from crossfade.training.domains import TrainingPair, dataset_for, set_class_pixe
 from crossfade.training.frozen_weights import FrozenWeights
 from crossfade.training.optim import OptimizerConfig, build_optimizer, set_learning_rate
 from crossfade.training.save_points import SavePoints
+from crossfade.training.tracking.base import NoTracker, Tracker
 
 if TYPE_CHECKING:
     from accelerate import Accelerator

@@ -10,13 +10,13 @@ import torch
 from helpers.toy_video import COLORS, SPACE, scene
 
 import stages
-from crossfade import visualization
 from crossfade.cli import labels as labels_verb
 from crossfade.cli.main import main
-from crossfade.data.video.reader import open_frames
-from crossfade.data.video.writer import VideoWriter
-from crossfade.errors import error_context
-from crossfade.io.files import atomic_path
+from crossfade.core.errors import error_context
+from crossfade.core.files import atomic_path
+from crossfade.data import visualization
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
@@ -207,7 +207,7 @@ def test_places_that_cannot_be_replaced_are_refused_before_the_first_frame(model
 
 def test_a_request_to_end_leaves_no_temporary_files(models, tmp_path, monkeypatch):
     video, labels = mp4(tmp_path / "in.mp4"), tmp_path / "labels"
-    monkeypatch.setattr("crossfade.visualization.overlay", lambda *_, **__: os.kill(os.getpid(), signal.SIGTERM))
+    monkeypatch.setattr("crossfade.data.visualization.overlay", lambda *_, **__: os.kill(os.getpid(), signal.SIGTERM))
     with pytest.raises(SystemExit) as end:
         run(video, "--model", models["none"], "--out", tmp_path / "out.mp4", "--labels", labels)
     assert end.value.code == 143
@@ -223,7 +223,7 @@ def test_a_file_that_appears_among_the_labels_meanwhile_is_kept(models, tmp_path
         (labels / "000001.png").write_text("mine")
         return overlay(*arguments, **options)
 
-    monkeypatch.setattr("crossfade.visualization.overlay", meanwhile)
+    monkeypatch.setattr("crossfade.data.visualization.overlay", meanwhile)
     assert run(video, "--model", models["none"], "--out", tmp_path / "out.mp4", "--labels", labels) == 0
     assert (len(list(labels.iterdir())), (labels / "000001.png").read_text()) == (6, "mine")
     assert len(list(open_frames(tmp_path / "out.mp4"))) == 6

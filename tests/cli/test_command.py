@@ -13,7 +13,7 @@ import weakref
 import pytest
 
 from crossfade.cli import command
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 pytestmark = pytest.mark.slow
 

@@ -10,15 +10,15 @@ from helpers.golden_rule import key_list, synthetic
 from helpers.toy_video import video_on_disk, write_optical_flow
 
 from crossfade.cli.main import main
-from crossfade.config.schema import Pair, read_params
+from crossfade.core.errors import UserError
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Manifest
-from crossfade.errors import UserError
 from crossfade.evaluation.evaluator import evaluate
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
+from crossfade.pipeline.config.schema import Pair, read_params
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.train import adapt, pretrain

@@ -8,10 +8,10 @@ import numpy as np
 import pytest
 
 from crossfade.cli.main import main
-from crossfade.data.video.reader import open_frames
+from crossfade.core.files import write_png
 from crossfade.datasets.footage.config import FootageLabels
 from crossfade.datasets.footage.labels import match_footage
-from crossfade.io.files import write_png
+from crossfade.media.video.reader import open_frames
 from tests.helpers.small_adaptation import write_pan
 
 

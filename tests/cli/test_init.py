@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from crossfade.cli.main import main
-from crossfade.config.experiments import experiment_text
+from crossfade.pipeline.config.experiments import experiment_text
 
 pytestmark = pytest.mark.slow
 

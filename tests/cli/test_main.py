@@ -9,7 +9,7 @@ from crossfade.cli import labels as labels_verb
 from crossfade.cli import predict as predict_verb
 from crossfade.cli import use as use_verb
 from crossfade.cli.main import VERBS, main
-from crossfade.legacy.renamed import warn_once
+from crossfade.core.migrations.keys import warn_once
 
 
 def error(capsys, *words):
@@ -50,7 +50,7 @@ def test_help_of_predict_is_short_and_gives_options_their_own_lines(capsys, monk
 
 
 def test_help_of_import_weights_names_every_system(capsys):
-    from crossfade.pretrained import IMPORTERS
+    from crossfade.models.pretrained import IMPORTERS
 
     with pytest.raises(SystemExit):
         main(["import-weights", "--help"])

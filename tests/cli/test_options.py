@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 import torch
 
-from crossfade import device
 from crossfade.cli.options import a_path, runtime_of
+from crossfade.core import device
 
 
 @pytest.mark.parametrize(("workers", "processes", "each"), [(128, 1, 8), (16, 1, 8), (16, 4, 2), (2, 4, 1), (0, 1, 0)])

@@ -8,9 +8,9 @@ import yaml
 from helpers.toy_lines import draw_lines
 
 from crossfade.cli.main import main
-from crossfade.config.schema import read_params
+from crossfade.core.files import write_png
 from crossfade.evaluation.labeled_frames import _find_class_list
-from crossfade.io.files import write_png
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.workspace import Workspace
 from stages import optical_flow

@@ -9,8 +9,8 @@ import pytest
 import flows.benchmark
 from crossfade.cli import run
 from crossfade.cli.main import main, verb_parser
-from crossfade.config.experiments import experiment_text
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.pipeline.config.experiments import experiment_text
 
 pytestmark = pytest.mark.slow
 

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from crossfade.cli.main import main
-from crossfade.config.experiments import experiment_names, experiment_text
+from crossfade.pipeline.config.experiments import experiment_names, experiment_text
 
 ROOT = Path(__file__).resolve().parents[2]
 

@@ -13,7 +13,7 @@ from helpers.local_mlflow import mlflow_server, unreliable
 from helpers.slow_project import finish, flow, wait_for
 from test_smallest import call, changed, clone
 
-from crossfade.io.files import read_json, sha256
+from crossfade.core.files import read_json, sha256
 
 mlflow = pytest.importorskip("mlflow")
 __all__ = ["clone"]  # the fixture

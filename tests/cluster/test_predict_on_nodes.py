@@ -12,7 +12,7 @@ from helpers.slow_project import settings
 from helpers.toy_memory import squares
 
 from crossfade.cli.main import main
-from crossfade.data.video.writer import VideoWriter
+from crossfade.media.video.writer import VideoWriter
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
 

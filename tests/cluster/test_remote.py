@@ -10,7 +10,7 @@ from helpers.slow_project import finish, flow, settings
 from helpers.tiny_layouts import camvid_segnet
 from test_smallest import PARAMS, clone, write
 
-from crossfade.io.files import read_json
+from crossfade.core.files import read_json
 
 pytest.importorskip("ray", reason="needs pip install 'crossfade[ray]'")
 pytestmark = [

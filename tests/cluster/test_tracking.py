@@ -27,7 +27,7 @@ TRAININGS, STEPS, AWAY = 4, 100, 30.0
 TRAINING = f"""
 import sys, time
 import numpy as np
-from crossfade.tracking import mlflow
+from crossfade.training.tracking import mlflow
 uri, number = sys.argv[1:]
 tracker = mlflow.MlflowTracker(uri, "street", f"stcl seed-{{number}}")
 tracker.parameters({{"training": {{"steps": {STEPS}}}, "seed": number}})

@@ -8,12 +8,12 @@ from pathlib import Path
 
 from helpers.quick_adaptation import adapt, answer, pan, write_model, write_video
 
-from crossfade.adaptation.pick import write_picked
-from crossfade.adaptation.report import Report
-from crossfade.adaptation.result import open_review
 from crossfade.cli import review as review_command
-from crossfade.io.files import sha256
-from crossfade.io.results import checksums, recover
+from crossfade.core.files import sha256
+from crossfade.core.results import checksums, recover
+from crossfade.pipeline.adaptation.pick import write_picked
+from crossfade.pipeline.adaptation.report import Report
+from crossfade.pipeline.adaptation.result import open_review
 from crossfade.pipeline.named_models import model_folder
 from crossfade.review.estimate import MIN_ANSWERS
 from crossfade.teachers.answers.file import read_answers

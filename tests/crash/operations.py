@@ -12,26 +12,26 @@ from pathlib import Path
 import numpy as np
 import torch
 
-from crossfade.config.schema import read_params
-from crossfade.data.acquire.archive import open_archive
-from crossfade.data.acquire.extract import extract_members
+from crossfade.core.files import atomic_folder, read_json, write_json, write_png
+from crossfade.core.outputs import new_folder
 from crossfade.data.checks import check_files, check_hashes
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Manifest
-from crossfade.data.video.reader import open_frames
-from crossfade.data.video.writer import VideoWriter
+from crossfade.datasets.acquire.archive import open_archive
+from crossfade.datasets.acquire.extract import extract_members
 from crossfade.datasets.street.dataset import SplitConfig, StreetConfig
 from crossfade.datasets.street.dataset import prepare as render
-from crossfade.io.files import atomic_folder, read_json, write_json, write_png
-from crossfade.io.outputs import new_folder
+from crossfade.media.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
-from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.unrecorded_results import keep_until_recorded
 from crossfade.pipeline.workspace import Workspace
-from crossfade.tracking.spool import Spool
 from crossfade.training.checkpoint import Checkpoints
+from crossfade.training.tracking.spool import Spool
 
 CONFIG = VideoNetworkConfig(
     frame=FrameModelConfig(kind="deeplab", encoder="test_efficientnet", pretrained=False, channels=8, skip_channels=4)

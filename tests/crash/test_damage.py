@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 from crash.operations import OPERATIONS
 
+from crossfade.core.errors import message_for
+from crossfade.core.files import read_json, write_json
 from crossfade.data.manifest import Manifest
-from crossfade.errors import message_for
-from crossfade.io.files import read_json, write_json
+from crossfade.media.optical_flow.archive import OpticalFlowArchive
 from crossfade.models.checkpoint_io import load_model
-from crossfade.optical_flow.archive import OpticalFlowArchive
 from crossfade.training.checkpoint import Checkpoints
 
 pytestmark = pytest.mark.slow

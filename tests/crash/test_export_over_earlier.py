@@ -18,12 +18,12 @@ from crash.tracing import ERRORS, NAME, SYNC, restore, run
 
 from crossfade.cli import export as export_command
 from crossfade.cli.main import main
-from crossfade.errors import UserError
+from crossfade.core import files
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, sha256
+from crossfade.core.results import recover
 from crossfade.inference import export
 from crossfade.inference.exported import load_exported
-from crossfade.io import files
-from crossfade.io.files import read_json, sha256
-from crossfade.io.results import recover
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.pipeline.named_models import load_named_model

@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 import yaml
 
-from crossfade.config.experiments import experiment_text
-from crossfade.config.schema import check_params
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.schema import check_params
 
 pytestmark = pytest.mark.slow
 

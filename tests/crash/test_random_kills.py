@@ -18,8 +18,8 @@ import pytest
 from helpers.share import WHOLE
 from test_smallest import PARAMS, call, changed, clone, environment, kill_repro, runs, write
 
-from crossfade.config.schema import read_params
-from crossfade.io.files import read_json, sha256
+from crossfade.core.files import read_json, sha256
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.workspace import Workspace
 

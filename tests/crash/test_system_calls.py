@@ -15,8 +15,8 @@ import pytest
 from crash.operations import OPERATIONS, tracked
 from crash.tracing import ERRORS, NAME, REMOVE, SYNC, WRITE, Call, found, restore, run, temporaries
 
+from crossfade.datasets.renderer.render import render_video
 from crossfade.datasets.street import dataset
-from crossfade.renderer.render import render_video
 
 pytestmark = [pytest.mark.slow, pytest.mark.forks, pytest.mark.usefixtures("needs_strace")]
 

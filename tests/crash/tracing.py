@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from crossfade.cli import command
-from crossfade.errors import UserError
-from crossfade.io import files
+from crossfade.core import files
+from crossfade.core.errors import UserError
 
 WRITE = ("write", "pwrite64", "writev", "ftruncate", "sendfile", "copy_file_range")
 SYNC = ("fsync", "fdatasync")

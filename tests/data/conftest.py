@@ -9,7 +9,7 @@ import pytest
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
-from crossfade.optical_flow.archive import OpticalFlowWriter
+from crossfade.media.optical_flow.archive import OpticalFlowWriter
 
 SIZE = (24, 32)
 

@@ -3,10 +3,10 @@
 import pytest
 import torch
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import crop, draw_windows
-from crossfade.errors import UserError
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.field import OpticalFlow
 
 
 @pytest.fixture

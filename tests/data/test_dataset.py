@@ -11,11 +11,11 @@ import numpy as np
 import pytest
 import torch
 
+from crossfade.core.errors import UserError
 from crossfade.data import dataset as dataset_module
 from crossfade.data.dataset import ClipDataset, fitted_size, frames_in_order
 from crossfade.data.manifest import Frame, Reading, Video
 from crossfade.data.sampler import StepSampler, batches, collate
-from crossfade.errors import UserError
 
 pytestmark = pytest.mark.slow
 

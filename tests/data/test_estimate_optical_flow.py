@@ -6,14 +6,13 @@ import cv2
 import numpy as np
 import pytest
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json
 from crossfade.data.checks import check_optical_flow
 from crossfade.data.estimate_optical_flow import estimate_data_set, missing_bytes, neighbors
 from crossfade.data.manifest import Frame, Manifest, Video
-from crossfade.errors import UserError
-from crossfade.io.files import read_json
-from crossfade.legacy.kept.optical_flow_score import score_against_truth
-from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
-from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
+from crossfade.media.optical_flow.config import OpticalFlowConfig
 
 pytestmark = pytest.mark.slow
 
@@ -155,19 +154,18 @@ def test_exact_optical_flow_is_the_truth(manifest: Manifest, tmp_path: Path) -> 
         for pair in archive.pairs:
             for own, true in zip(archive.read(*pair), truth.read(*pair), strict=True):
                 assert np.array_equal(own, true)
-    scores = score_against_truth(manifest, tmp_path / "optical_flow")
-    assert scores["end_point_error"] == scores["outliers"] == 0
-    assert scores["validity_precision"] == scores["validity_recall"] == 1
-    assert scores["pairs"] == 18
 
 
-def test_estimated_optical_flow_is_scored(manifest: Manifest, tmp_path: Path) -> None:
+def test_estimated_optical_flow_is_near_the_truth(manifest: Manifest, tmp_path: Path) -> None:
     estimate_data_set(manifest, OpticalFlowConfig(), tmp_path / "optical_flow")
-    scores = score_against_truth(manifest, tmp_path / "optical_flow")
-    assert 0 < scores["end_point_error_valid"] < scores["end_point_error"] < 0.6
-    assert scores["outliers"] < 0.03
-    assert scores["validity_precision"] > 0.97
-    assert scores["validity_recall"] > 0.85
+    with (
+        OpticalFlowArchive(tmp_path / "optical_flow/val/003.optical_flow") as archive,
+        OpticalFlowArchive(manifest.root / "003.truth") as truth,
+    ):
+        (flow, marked), (true_flow, visible) = archive.read(1, 0), truth.read(1, 0)
+    assert 0 < np.hypot(*(flow - true_flow))[visible].mean() < 0.6
+    assert visible[marked].mean() > 0.97
+    assert marked[visible].mean() > 0.85
 
 
 def test_truth_without_a_span(manifest: Manifest, tmp_path: Path) -> None:
@@ -180,8 +178,6 @@ def test_no_truth(manifest: Manifest, tmp_path: Path) -> None:
     blind = replace(manifest, videos=tuple(replace(video, truth=None) for video in manifest.videos))
     with pytest.raises(UserError, match="no exact optical flow: choose"):
         estimate_data_set(blind, OpticalFlowConfig(estimator="exact"), tmp_path / "optical_flow")
-    with pytest.raises(UserError, match="no ground-truth optical flow to score against"):
-        score_against_truth(blind, tmp_path / "optical_flow")
 
 
 def test_truth_of_another_video(manifest: Manifest, tmp_path: Path) -> None:

@@ -14,6 +14,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import sha256
 from crossfade.data import manifest_io
 from crossfade.data.checks import (
     check_files,
@@ -22,14 +24,12 @@ from crossfade.data.checks import (
     check_videos,
     count_classes,
 )
-from crossfade.data.images import read_image, read_label, split_ref
 from crossfade.data.label_space import label_space_names, load_label_space
 from crossfade.data.manifest import Manifest, Reading
 from crossfade.data.manifest_io import read_about
 from crossfade.datasets.footage.labels import read_table
-from crossfade.errors import UserError
-from crossfade.io.files import sha256
-from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter, check_fits
+from crossfade.media.images import read_image, read_label, split_ref
+from crossfade.media.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter, check_fits
 
 CITYSCAPES_TO_CAMVID = [3, 4, 1, 1, 7, 2, 6, 6, 5, 5, 0, 9, 10, 8, 8, 8, 8, 10, 10]
 

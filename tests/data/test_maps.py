@@ -5,9 +5,9 @@ import pytest
 import tifffile
 from PIL import Image
 
-from crossfade.data.video.reader import open_frames
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.inference.inputs import find_inputs
+from crossfade.media.video.reader import open_frames
 
 PHOTO = np.random.default_rng(0).integers(0, 256, (32, 48, 3), np.uint8)
 DEEP = PHOTO.astype(np.uint16) * 257

@@ -13,14 +13,14 @@ import pytest
 import torch
 from numpy.typing import NDArray
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json
 from crossfade.data.estimate_optical_flow import estimate_data_set, is_estimated
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
 from crossfade.data.published_optical_flow import candidates, read_published
-from crossfade.errors import UserError
-from crossfade.io.files import read_json
-from crossfade.optical_flow.archive import OpticalFlowArchive
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.formats import read_int16x10
+from crossfade.media.optical_flow.archive import OpticalFlowArchive
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.formats import read_int16x10
 
 SIZE = (64, 128)
 STEP = (4, -2)

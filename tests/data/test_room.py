@@ -7,10 +7,10 @@ import pytest
 from helpers.toy_video import video_on_disk
 from torch import nn
 
-from crossfade.data import room
+from crossfade.core import room
+from crossfade.core.errors import UserError
 from crossfade.data.shards import write_shards
-from crossfade.errors import UserError
-from crossfade.frozen.features import Entry, FeatureCache
+from crossfade.models.frozen.features import Entry, FeatureCache
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 import torch
 
+from crossfade.core.errors import UserError
 from crossfade.data.dataset import ClipDataset
 from crossfade.data.shards import shards_folder, write_shards
-from crossfade.errors import UserError
 
 
 def with_shards(domain, folder):

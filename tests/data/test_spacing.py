@@ -2,7 +2,7 @@
 
 import pytest
 
-from crossfade.data.spacing import spread_irregularly
+from crossfade.core.spacing import spread_irregularly
 
 
 @pytest.mark.parametrize("loop", [2, 3, 5, 10, 12, 20])

@@ -15,8 +15,8 @@ from crossfade.data.transforms.photometric import (
     photometric_frames,
     wrapped,
 )
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.warp import warp
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.warp import warp
 
 H, W = 40, 56
 

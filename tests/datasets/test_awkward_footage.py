@@ -14,17 +14,17 @@ from types import SimpleNamespace
 import cv2
 import numpy as np
 import pytest
-from data.test_video import flag_rotation
 from datasets.test_footage import drive
+from media.test_video import flag_rotation
 
-from crossfade.data.video.reader import FileFrames, open_frames
-from crossfade.data.video.writer import VideoWriter
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.index import SELECTION, prepare
 from crossfade.datasets.footage.survey import find_stretches, shot_starts, survey_video
-from crossfade.errors import UserError
 from crossfade.inference.notes import video_notes
-from crossfade.io.files import read_json
+from crossfade.media.video.reader import FileFrames, open_frames
+from crossfade.media.video.writer import VideoWriter
 
 pytestmark = pytest.mark.slow
 

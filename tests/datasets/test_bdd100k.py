@@ -10,7 +10,7 @@ from helpers.tiny_layouts import SIZE, bdd, bdd_frame, index, refusal, write
 from crossfade.data.dataset import ClipDataset, Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest_io import read_about
-from crossfade.data.video.writer import VideoWriter
+from crossfade.media.video.writer import VideoWriter
 
 
 def shown(manifest, ref) -> int:

@@ -4,10 +4,10 @@ import pytest
 from helpers.beside import DATA
 from helpers.tiny_layouts import camvid_segnet
 
+from crossfade.core.errors import UserError
 from crossfade.data.checks import check_files, check_videos, count_classes
 from crossfade.data.label_space import load_label_space
 from crossfade.datasets import prepare_data_set
-from crossfade.errors import UserError
 
 REAL = DATA / "camvid"
 

@@ -11,17 +11,17 @@ from helpers.tiny_layouts import CAMVID_SIZE as SIZE
 from helpers.tiny_layouts import camvid_scene as scene
 from helpers.tiny_layouts import refusal
 
+from crossfade.core.files import sha256
 from crossfade.data import manifest_io
 from crossfade.data.checks import check_files, check_videos, count_classes
 from crossfade.data.dataset import ClipDataset, Domain
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest_io import read_about
-from crossfade.data.video.writer import VideoWriter
 from crossfade.datasets import prepare_data_set
-from crossfade.io.files import sha256
-from crossfade.optical_flow.archive import OpticalFlowArchive
-from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.archive import OpticalFlowArchive
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.video.writer import VideoWriter
 
 PAINTED = ["Sky", "Bridge", "Column_Pole", "LaneMkgsDriv", "RoadShoulder", "Void", "Child", "MotorcycleScooter"]
 ELEVEN = ["sky", "building", "pole", "road", "pavement", None, "pedestrian", "bicyclist"]

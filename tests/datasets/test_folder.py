@@ -10,15 +10,15 @@ from datasets.test_footage import drive
 from helpers.quick_adaptation import pan, write_video
 from PIL import Image
 
-from crossfade.config.experiments import experiment_text
-from crossfade.config.load import parse
-from crossfade.config.schema import Pair, check_params
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_png
+from crossfade.core.yaml_files import parse
 from crossfade.data.checks import count_classes
 from crossfade.data.label_space import load_label_space
 from crossfade.datasets import prepare_data_set
-from crossfade.errors import UserError
-from crossfade.io.files import write_png
 from crossfade.labels.classes.class_list import ClassList, read_classes
+from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.schema import Pair, check_params
 from crossfade.pipeline.index import _check_no_leakage, _domains
 from crossfade.pipeline.workspace import Workspace
 

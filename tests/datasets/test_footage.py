@@ -8,24 +8,24 @@ import numpy as np
 import pytest
 from helpers.beside import DATA
 
-from crossfade.config.schema import Pair
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, write_png
 from crossfade.data.dataset import Domain, frames_in_order
 from crossfade.data.estimate_optical_flow import estimate_data_set
-from crossfade.data.images import read_image
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import UNLABELED
-from crossfade.data.video.reader import open_frames
-from crossfade.data.video.writer import VideoWriter
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import find_videos, listing
 from crossfade.datasets.footage.index import SELECTION, prepare
 from crossfade.datasets.footage.survey import Survey, find_stretches, shot_starts, survey_video
-from crossfade.errors import UserError
 from crossfade.evaluation.evaluator import evaluate
-from crossfade.io.files import read_json, write_png
+from crossfade.media.images import read_image
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
-from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.pipeline.config.schema import Pair
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.workspace import Workspace
 

@@ -10,16 +10,16 @@ import pytest
 from datasets.test_footage import drive
 from PIL import Image
 
-from crossfade.config.experiments import experiment_text
-from crossfade.config.load import parse
-from crossfade.config.schema import check_params
+from crossfade.core.errors import UserError
+from crossfade.core.yaml_files import parse
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
-from crossfade.data.video.reader import open_frames
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.footage.index import prepare
 from crossfade.datasets.footage.labels import find_labels, plan_clips, read_table
-from crossfade.errors import UserError
+from crossfade.media.video.reader import open_frames
+from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.schema import check_params
 
 SIZE = (72, 96)
 CITY = [7, 8, 11, 24, 26, 33, 23, 0]

@@ -7,12 +7,12 @@ import numpy as np
 import pytest
 from helpers.quick_adaptation import pan, write_video
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_png
 from crossfade.data.labels_apart import APART, labeled_elsewhere
 from crossfade.data.manifest import Manifest
 from crossfade.data.manifest_io import read_about
 from crossfade.datasets import prepare_data_set
-from crossfade.errors import UserError
-from crossfade.io.files import write_png
 
 FOLDER, FRAMES = Path("data/target"), pan(0, 72)
 NAMES = {"video": "a_{}.png", "frames": "{:03d}.png", "in place": "{:03d}.png"}

@@ -9,13 +9,13 @@ from helpers.toy_photos import UPRIGHT, WIDE, photo, write_photos
 from PIL import ExifTags, Image
 
 from crossfade.cli.main import main
-from crossfade.data.video.reader import open_frames
+from crossfade.core.files import read_json, write_png
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.footage.files import find_videos
 from crossfade.datasets.footage.index import prepare
 from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.inference.inputs import find_inputs
-from crossfade.io.files import read_json, write_png
+from crossfade.media.video.reader import open_frames
 
 pytestmark = pytest.mark.slow
 

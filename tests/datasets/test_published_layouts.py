@@ -23,15 +23,15 @@ from helpers.tiny_layouts import (
 )
 from PIL import Image
 
-from crossfade.config.schema import Pair
+from crossfade.core.errors import UserError
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import ClipDataset, Domain
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Manifest
 from crossfade.datasets import prepare_data_set
-from crossfade.errors import UserError
-from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.pipeline.config.schema import Pair
 from crossfade.pipeline.index import _check_no_leakage, _domains, index_pair
 from crossfade.pipeline.workspace import Workspace
 

@@ -8,12 +8,12 @@ import yaml
 from helpers.quick_adaptation import pan, write_video
 
 from crossfade.cli.main import main
-from crossfade.config.schema import read_params
+from crossfade.core.files import write_png
 from crossfade.datasets import prepare_data_set
-from crossfade.io.files import write_png
+from crossfade.evaluation.report import read_results
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.evaluate import score, score_folder
 from crossfade.pipeline.workspace import Workspace
-from crossfade.report import read_results
 
 CAMERAS = ("door", "hall", "yard")
 IDS = np.repeat(np.array([[0, 1]], np.uint8), 72, 0).repeat(48, 1)

@@ -6,11 +6,11 @@ import numpy as np
 import pydantic
 import pytest
 
-from crossfade.data.images import read_image, read_label
+from crossfade.core.files import sha256
 from crossfade.data.manifest import Manifest
 from crossfade.datasets.street.dataset import StreetConfig, prepare
-from crossfade.io.files import sha256
-from crossfade.optical_flow.archive import OpticalFlowArchive
+from crossfade.media.images import read_image, read_label
+from crossfade.media.optical_flow.archive import OpticalFlowArchive
 
 pytestmark = pytest.mark.slow
 

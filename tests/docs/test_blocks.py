@@ -14,29 +14,29 @@ from helpers.manual import METHOD, PAGES, PARAMS, PROJECT, SIZE, commands
 
 from crossfade.cli.main import main, verb_parser
 from crossfade.cli.run import flow_command
-from crossfade.config.experiments import experiment_text
-from crossfade.config.schema import check_params
-from crossfade.data.video.writer import VideoWriter
-from crossfade.io.files import write_png
-from crossfade.pretrained import IMPORTERS
+from crossfade.core.files import write_png
+from crossfade.media.video.writer import VideoWriter
+from crossfade.models.pretrained import IMPORTERS
+from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.schema import check_params
 from tasks.graph import read_graph
 
 pytestmark = pytest.mark.slow
 
 NEEDS = {
     "cd": "a shell",
-    "crossfade adapt": "minutes: tests/adaptation/test_adapt.py",
-    "crossfade pick": "an adaptation: tests/adaptation/test_pick.py",
+    "crossfade adapt": "minutes: tests/pipeline/adaptation/test_adapt.py",
+    "crossfade pick": "an adaptation: tests/pipeline/adaptation/test_pick.py",
     "crossfade review": "a person at a browser: tests/review/test_command.py",
     "crossfade compare": "results of all recipes: tests/test_smallest.py",
-    "crossfade predict drive.mp4 --model unet": "a model of smp: tests/adaptation/test_model_families.py",
-    "crossfade promote": "registered models: tests/adaptation/test_promote.py",
+    "crossfade predict drive.mp4 --model unet": "a model of smp: tests/pipeline/adaptation/test_model_families.py",
+    "crossfade promote": "registered models: tests/pipeline/adaptation/test_promote.py",
     "pytest": "the clone, in which these tests run anyway",
-    "crossfade init mine": "labeled images: tests/config/test_init_experiment.py",
-    "crossfade init project --from": "an adaptation: tests/adaptation/test_next_week.py",
+    "crossfade init mine": "labeled images: tests/pipeline/config/test_init_experiment.py",
+    "crossfade init project --from": "an adaptation: tests/pipeline/adaptation/test_next_week.py",
     "mlflow models serve": "a registered model: tests/flows/test_next_week.py",
     "crossfade init ../walk": "the rendered belt: tests/docs/test_programs.py",
-    "crossfade import-weights": "a published checkpoint: tests/pretrained/test_import_weights.py",
+    "crossfade import-weights": "a published checkpoint: tests/models/pretrained/test_import_weights.py",
     "cp": "a clone of crossfade next to the project",
     "dvc exp": "minutes",
     "dvc push": "a remote",

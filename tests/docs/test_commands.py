@@ -11,7 +11,7 @@ from helpers.manual import PAGES, PROJECT, commands
 
 from benchmarks.speed import BENCHMARKS
 from crossfade.cli.main import VERBS, verb_parser
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 OTHER_PROGRAMS = {
     *(
@@ -116,6 +116,6 @@ def test_files_in_backticks_exist(page):
 
 
 def test_experiments_of_crossfade_use_exist():
-    known = {path.stem for path in (PROJECT / "crossfade/config/experiments").glob("*.yaml")}
+    known = {path.stem for path in (PROJECT / "crossfade/pipeline/config/experiments").glob("*.yaml")}
     used = {command.split()[2] for _, command in CASES if command.startswith("crossfade use ")}
     assert used - {"NAME"} <= known

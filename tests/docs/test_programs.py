@@ -16,10 +16,10 @@ from helpers.manual import PAGES, PARAMS, PROJECT, SIZE
 from safetensors.numpy import load_file
 
 from crossfade.cli.main import main
-from crossfade.config.presets import merged
-from crossfade.config.schema import check_params, read_params
-from crossfade.data.video.reader import open_frames
-from crossfade.errors import DownloadError
+from crossfade.core.errors import DownloadError
+from crossfade.media.video.reader import open_frames
+from crossfade.pipeline.config.presets import merged
+from crossfade.pipeline.config.schema import check_params, read_params
 
 pytestmark = pytest.mark.slow
 
@@ -113,7 +113,7 @@ def test_the_rendered_drive_is_a_video(tmp_path, monkeypatch):
     ids=lambda page: page.stem,
 )
 def test_the_python_of_a_page_runs(page, project, monkeypatch, capsys):
-    """With a small model, rendered frames as the video, and one step. The README's runs in tests/adaptation."""
+    """With a small model, rendered frames as the video, and one step. The README's runs with adapt's tests."""
     monkeypatch.chdir(project)
     monkeypatch.setenv("CROSSFADE_DEVICE", "cpu")
     (source,) = re.findall(r"```python\n(.*?)```", page.read_text(), flags=re.DOTALL)

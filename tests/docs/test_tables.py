@@ -6,13 +6,13 @@ from statistics import median
 
 import pytest
 
-from crossfade.config.experiments import experiment_names, experiment_text
-from crossfade.config.schema import Continued, Network, Pair, Params, Pretraining, Recipe, check_params
 from crossfade.datasets import DATASETS
+from crossfade.media.optical_flow.config import OpticalFlowConfig
 from crossfade.methods import METHODS
 from crossfade.models.config import EncoderArguments
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.pretrained import IMPORTERS
+from crossfade.models.pretrained import IMPORTERS
+from crossfade.pipeline.config.experiments import experiment_names, experiment_text
+from crossfade.pipeline.config.schema import Continued, Network, Pair, Params, Pretraining, Recipe, check_params
 from crossfade.training.config import TrainingConfig
 from crossfade.training.optim import OptimizerConfig
 

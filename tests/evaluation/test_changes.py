@@ -11,16 +11,16 @@ from helpers.quick_adaptation import pan, write_video
 from pipeline.test_few_labels import PARAMS
 
 import crossfade as cf
-from crossfade.config.schema import check_params
+from crossfade.core.files import read_json
 from crossfade.evaluation import changes
 from crossfade.evaluation.changes import ClassChange, describe, mean_consistency, measure_classes
-from crossfade.io.files import read_json
 from crossfade.pipeline import evaluate
 from crossfade.pipeline.compare import compare_pair
+from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
-from crossfade.tracking.base import NoTracker
 from crossfade.training.config import Runtime
+from crossfade.training.tracking.base import NoTracker
 
 
 def test_areas_and_steadiness_of_an_eroded_class():

@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.evaluation.difference import Difference, difference, in_words, sentence
 from crossfade.evaluation.result import Evaluation
 

@@ -12,18 +12,18 @@ import torch.nn.functional as F
 from helpers.toy_video import COLORS, reader, scene, video_on_disk, write_optical_flow
 from sklearn.metrics import jaccard_score
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import frames_in_order
-from crossfade.data.video.reader import open_frames
-from crossfade.errors import UserError
 from crossfade.evaluation.config import EvaluationConfig, EvaluationDomain
 from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import accuracy_by_distance
+from crossfade.evaluation.metrics import METRICS, Sample
+from crossfade.evaluation.metrics.video_consistency import VideoConsistency
 from crossfade.evaluation.result import SampleWriter
-from crossfade.metrics import METRICS, Sample
-from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.metrics.video_consistency import VideoConsistency
-from crossfade.optical_flow.archive import OpticalFlowWriter
+from crossfade.media.optical_flow.archive import OpticalFlowWriter
+from crossfade.media.video.reader import open_frames
 
 LAST = {"which": "last", "rule": "no selection"}
 

@@ -12,10 +12,10 @@ from helpers.toy_video import ColorReader, reader, video_on_disk
 from sklearn.metrics import jaccard_score
 
 from benchmarks.speed import key_frames as benchmark
+from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import frames_in_order
 from crossfade.data.manifest import Frame, Manifest, Video
-from crossfade.errors import UserError
 from crossfade.evaluation.config import EvaluationConfig, EvaluationDomain
 from crossfade.evaluation.evaluator import evaluate
 from crossfade.evaluation.keyframes import accuracy_by_distance, with_distances

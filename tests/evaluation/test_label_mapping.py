@@ -8,17 +8,17 @@ import pytest
 import torch
 
 import crossfade as cf
-from crossfade.adaptation.label_check import check_labels
-from crossfade.adaptation.settings import Given, resolve
-from crossfade.adaptation.start import Start
 from crossfade.cli.main import main
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_png
 from crossfade.data.label_space import load_label_space
 from crossfade.datasets.footage.config import FootageLabels
-from crossfade.errors import UserError
 from crossfade.evaluation.labeled_frames import find_labeled_frames
-from crossfade.io.files import write_png
 from crossfade.labels.classes.class_list import read_classes
 from crossfade.labels.classes.id_table import table_for
+from crossfade.pipeline.adaptation.label_check import check_labels
+from crossfade.pipeline.adaptation.settings import Given, resolve
+from crossfade.pipeline.adaptation.start import Start
 from crossfade.pipeline.evaluate import score_labeled
 
 pytestmark = pytest.mark.slow

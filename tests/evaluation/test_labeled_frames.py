@@ -8,11 +8,11 @@ import pytest
 import torch
 
 from crossfade.cli.main import main
+from crossfade.core.files import write_png
 from crossfade.data.label_space import LabelSpace, load_label_space
-from crossfade.data.video.writer import VideoWriter
 from crossfade.evaluation.labeled_frames import MAX_CONTEXT_FRAMES, find_labeled_frames
 from crossfade.inference.stream import stream
-from crossfade.io.files import write_png
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig

@@ -16,9 +16,9 @@ from crossfade.evaluation import throughput
 from crossfade.evaluation.evaluator import evaluate
 from crossfade.evaluation.throughput import TIMED_PAIRS, Speed, seconds_of_optical_flow, seconds_to_decode
 from crossfade.inference import stream
-from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.config import OpticalFlowConfig
 from crossfade.pipeline.evaluate import _record
-from crossfade.tracking.base import NoTracker
+from crossfade.training.tracking.base import NoTracker
 
 LAST = {"which": "last", "rule": "no selection"}
 

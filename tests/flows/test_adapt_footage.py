@@ -12,9 +12,9 @@ import yaml
 import crossfade as cf
 import flows.adapt_footage
 from crossfade.cli.main import main
-from crossfade.config.experiments import experiment_text
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.shipped import shipped_models
+from crossfade.pipeline.config.experiments import experiment_text
 
 pytestmark = pytest.mark.slow
 

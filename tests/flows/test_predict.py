@@ -12,11 +12,11 @@ from helpers.toy_memory import squares
 
 import crossfade as cf
 from crossfade.cli.main import main
+from crossfade.core.files import sha256, write_json
 from crossfade.data.label_space import load_label_space
-from crossfade.data.video.writer import VideoWriter
-from crossfade.io.files import sha256, write_json
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import save_model
-from crossfade.tracking.registry import WEIGHTS_TAG, register_model, set_alias
+from crossfade.training.tracking.registry import WEIGHTS_TAG, register_model, set_alias
 
 pytestmark = pytest.mark.slow
 

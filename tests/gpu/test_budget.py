@@ -3,9 +3,9 @@
 import pytest
 import torch
 
-from crossfade.adaptation import adapt
-from crossfade.errors import message_for
-from crossfade.frozen.precision import Precision
+from crossfade.core.errors import message_for
+from crossfade.models.frozen.precision import Precision
+from crossfade.pipeline.adaptation import adapt
 from crossfade.training.config import Runtime
 
 

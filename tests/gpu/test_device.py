@@ -4,12 +4,12 @@ import pytest
 import torch
 from helpers.toy_training import ToyPair, toy_method
 
-from crossfade import device
-from crossfade.device import choose_device
-from crossfade.errors import UserError, message_for
-from crossfade.frozen.precision import Precision
+from crossfade.core import device
+from crossfade.core.device import choose_device
+from crossfade.core.errors import UserError, message_for
 from crossfade.models.config import EncoderArguments
 from crossfade.models.frame.encoders import Encoder
+from crossfade.models.frozen.precision import Precision
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.trainer import Trainer
 

@@ -8,12 +8,12 @@ from argparse import ArgumentParser
 from importlib import import_module
 
 from crossfade import cli
-from crossfade.io import lease
+from crossfade.core import lease
 from tasks.threads import available_cores
 
 
 def test_commands_and_flows_count_cores_without_cpu_affinity(monkeypatch, tmp_path):
-    monkeypatch.setattr("crossfade.io.cores.CPU_QUOTA", tmp_path / "missing")
+    monkeypatch.setattr("crossfade.core.cores.CPU_QUOTA", tmp_path / "missing")
     monkeypatch.delattr(os, "sched_getaffinity", raising=False)
     monkeypatch.delenv("CROSSFADE_WORKERS", raising=False)
     monkeypatch.setattr(os, "cpu_count", lambda: 7)

@@ -12,9 +12,9 @@ import torch
 from helpers.toy_training import ToyPair, toy_method
 from helpers.toy_video import video_on_disk
 
+from crossfade.core.errors import UserError
 from crossfade.data.dataset import ClipDataset
 from crossfade.data.sampler import BatchReader, StepSampler, batches
-from crossfade.errors import UserError
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.diagnosis import DeployedModelProbe
 from crossfade.training.domain_batches import DomainBatches

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 from dvc.repo import Repo
 
-from crossfade.config.experiments import experiment_text
-from crossfade.config.load import parse
+from crossfade.core.yaml_files import parse
+from crossfade.pipeline.config.experiments import experiment_text
 from tasks.graph import GraphError, Resources, read_graph
 
 ROOT = Path(__file__).resolve().parents[2]

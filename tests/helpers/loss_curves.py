@@ -15,18 +15,18 @@ import yaml
 from helpers.toy_network import TOY, ToyFrame, decide, toy_clip
 from helpers.versioned_results import stored
 
-from crossfade.config.experiments import experiment_names, experiment_text
-from crossfade.config.load import parse
-from crossfade.config.schema import Params, check_params
+from crossfade.core.versions import TRAINING
+from crossfade.core.yaml_files import parse
 from crossfade.data.label_space import load_label_space
-from crossfade.frozen.precision import Precision
 from crossfade.methods import MethodConfig, build_method
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frozen.precision import Precision
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.config.experiments import experiment_names, experiment_text
+from crossfade.pipeline.config.schema import Params, check_params
 from crossfade.training.optim import OptimizerConfig, build_optimizer, set_learning_rate
-from crossfade.versions import TRAINING
 
 FILE = Path(__file__).parents[1] / "golden/loss_curves.json"
 STEPS = 3
@@ -151,7 +151,7 @@ def main() -> None:
         curves[experiment] = {name: train(*setting(params, each))[0] for name, each in trained_recipes(params).items()}
     changes = sorted(_changes(before, curves), reverse=True)
     if changes and changes[0][0] > TOLERANCE and f"TRAINING {TRAINING}" in stored():
-        sys.exit(f"{changes[0][1]} has other losses: raise TRAINING in crossfade/versions.py first")
+        sys.exit(f"{changes[0][1]} has other losses: raise TRAINING in crossfade/core/versions.py first")
     FILE.write_text(json.dumps(curves, indent=1) + "\n", "utf-8")
     for change, name in changes[:3]:
         print(f"{change:.1e}  {name}")

@@ -23,24 +23,24 @@ from helpers.toy_towns import STREET, TOWNS
 from torch import nn
 
 import crossfade as cf
-import crossfade.threads
-from crossfade.config.experiments import experiment_text
-from crossfade.config.schema import check_params
+import crossfade.core.threads
+from crossfade.core.device import deterministic_algorithms
+from crossfade.core.errors import UserError
 from crossfade.data.dataset import ClipDataset
-from crossfade.data.video.reader import open_frames
-from crossfade.device import deterministic_algorithms
-from crossfade.errors import UserError
-from crossfade.frozen.precision import Precision
 from crossfade.inference.export import export
 from crossfade.inference.stream import Segmenter, segment
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.estimators import build_estimator
+from crossfade.media.video.reader import open_frames
 from crossfade.methods import METHODS, build_method, method_config
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
+from crossfade.models.frozen.precision import Precision
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.estimators import build_estimator
+from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers import refine
@@ -368,7 +368,7 @@ def with_detail(folder, device, counted):
     with pytest.MonkeyPatch.context() as patch, counted() as seen:
         make_small(patch)
         patch.setattr(refine, "snapped_to_edges", watched)
-        patch.setattr(crossfade.threads, "most_workers", lambda: 2)
+        patch.setattr(crossfade.core.threads, "most_workers", lambda: 2)
         given = {"classes": toy_lines.CLASSES, "source": folder / "sim", "device": device, "steps": 2}
         model = cf.adapt(folder / "lines.mp4", out=folder / "fine", **given).model
         carried = [

@@ -10,15 +10,15 @@ import yaml
 from helpers.small_adaptation import make_small, small_experiment
 from torch.optim.swa_utils import update_bn
 
-from crossfade.adaptation import config, page
-from crossfade.adaptation.adapt import adapt_footage
+from crossfade.core.files import write_png
 from crossfade.data.label_space import load_label_space
-from crossfade.data.video.writer import VideoWriter
-from crossfade.io.files import write_png
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.pipeline import durations
+from crossfade.pipeline.adaptation import config, page
+from crossfade.pipeline.adaptation.adapt import adapt_footage
 from crossfade.training.config import Runtime
 
 

@@ -8,7 +8,7 @@ from helpers import published_forward
 from helpers.golden_rule import key_list
 
 from crossfade.models.frame import deeplab_v2
-from crossfade.pretrained import davss
+from crossfade.models.pretrained import davss
 
 FEWER = {
     "resnet50c": {"layers": (1, 1, 1, 1)},

@@ -8,14 +8,14 @@ import yaml
 from helpers.tiny_sam import tiny_sam
 from helpers.tiny_siglip import tiny_siglip
 
-from crossfade.adaptation import compare, config, page, settings, start, steps
-from crossfade.config import presets
-from crossfade.config.experiments import experiment_text
-from crossfade.config.load import parse
-from crossfade.config.presets import merged, preset, read_presets
-from crossfade.config.students import DETAILED, FROZEN, LITE, MEMORY_RECIPE, STUDENTS, TUNED
-from crossfade.data.video.writer import FAST_CODEC, VideoWriter
+from crossfade.core.yaml_files import parse
 from crossfade.datasets.street import towns
+from crossfade.media.video.writer import FAST_CODEC, VideoWriter
+from crossfade.pipeline.adaptation import compare, config, page, settings, start, steps
+from crossfade.pipeline.config import presets
+from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.presets import merged, preset, read_presets
+from crossfade.pipeline.config.students import DETAILED, FROZEN, LITE, MEMORY_RECIPE, STUDENTS, TUNED
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.teachers import sources
 from crossfade.teachers.published import Helper

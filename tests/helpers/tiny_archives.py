@@ -9,9 +9,9 @@ import cv2
 import numpy as np
 import pytest
 
-from crossfade.data.acquire.archive import open_archive
-from crossfade.data.acquire.extract import extract_members
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.datasets.acquire.archive import open_archive
+from crossfade.datasets.acquire.extract import extract_members
 
 SIZE = (24, 32)
 

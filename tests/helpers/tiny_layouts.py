@@ -5,11 +5,11 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Manifest
-from crossfade.data.video.writer import VideoWriter
 from crossfade.datasets import prepare_data_set
-from crossfade.errors import UserError
+from crossfade.media.video.writer import VideoWriter
 
 SIZE = (40, 64)
 CAMVID_SIZE = (72, 96)

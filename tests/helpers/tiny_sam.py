@@ -9,7 +9,7 @@ import numpy as np
 import torch
 from helpers.toy_video import COLORS
 
-from crossfade.frozen.features import Entry
+from crossfade.models.frozen.features import Entry
 from crossfade.teachers.regions.masks import Regions
 
 _FOLDERS = []

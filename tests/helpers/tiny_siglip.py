@@ -9,7 +9,7 @@ import numpy as np
 import torch
 from helpers.toy_video import COLORS
 
-from crossfade.frozen.features import Entry
+from crossfade.models.frozen.features import Entry
 
 WORDS = "a photo of the . red green blue sky road water fish reef".split()  # noqa: SIM905
 _FOLDERS = []

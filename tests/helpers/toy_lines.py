@@ -3,8 +3,8 @@
 import cv2
 import numpy as np
 
-from crossfade.data.video.writer import VideoWriter
-from crossfade.io.files import write_png
+from crossfade.core.files import write_png
+from crossfade.media.video.writer import VideoWriter
 
 CLASSES = ["background", "wire"]
 

@@ -7,10 +7,10 @@ import torch.nn.functional as F
 from torch import nn
 
 from crossfade.data.clip import Clip
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.frame.base import FrameModel, FrameOutput
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
 
 TOY = {
     "davss": {"width": 0.1},

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import numpy as np
 
-from crossfade.config.published import Published, PublishedResult
 from crossfade.data.label_space import LabelSpace
+from crossfade.evaluation.published import Published, PublishedResult
+from crossfade.evaluation.report import read_results, write_report
 from crossfade.evaluation.result import Evaluation, Strip
-from crossfade.report import read_results, write_report
 
 CLASSES = ("Road", "Car", "Sign")
 COLORS = np.array([[128, 64, 128], [64, 0, 128], [192, 128, 128]], np.uint8)

@@ -10,8 +10,8 @@ import numpy as np
 from helpers.small_adaptation import write_pan
 
 from crossfade.data.label_space import usual_colors
-from crossfade.data.thumbnails import thumbnail
-from crossfade.data.video.moments import Moment, read_clips
+from crossfade.media.thumbnails import thumbnail
+from crossfade.media.video.moments import Moment, read_clips
 from crossfade.review.pictures import read_pictures
 from crossfade.review.predictions import Predictions, Reviewed
 from crossfade.review.server import ReviewServer

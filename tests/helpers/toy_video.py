@@ -10,11 +10,11 @@ from torch import Tensor, nn
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video
+from crossfade.media.optical_flow.archive import OpticalFlowWriter
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.temporal.score_fusion import ScoreFusion, ScoreFusionConfig
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.archive import OpticalFlowWriter
 
 COLORS = np.array([[200, 30, 30], [30, 200, 30], [30, 30, 200], [220, 220, 60]], np.uint8)
 CLASSES = ("Red", "Green", "Blue", "Never")

@@ -1,4 +1,4 @@
-"""A small result of everything that has a number in `crossfade.versions`: `make golden` writes them to a file.
+"""A small result of everything that has a number in `crossfade.core.versions`: `make golden` writes them to a file.
 
 It refuses to replace a result whose number is still the same, so that no change reaches users as a result that is
 called up to date.
@@ -19,23 +19,23 @@ from helpers.tiny_sam import ColorFinder, box, regions_of
 from helpers.tiny_siglip import tiny_siglip
 from helpers.toy_video import COLORS, reader, scene, video_on_disk, write_optical_flow
 
-from crossfade import versions
-from crossfade.config.schema import Pair
+from crossfade.core import versions
+from crossfade.core.files import read_json
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
-from crossfade.frozen.encoder import frozen_vit
-from crossfade.frozen.features import FeatureCache
-from crossfade.io.files import read_json
+from crossfade.datasets.renderer.render import render_video
+from crossfade.media.optical_flow.archive import OpticalFlowArchive
+from crossfade.media.optical_flow.config import OpticalFlowConfig
 from crossfade.methods import build_method
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.base import upsample
-from crossfade.optical_flow.archive import OpticalFlowArchive
-from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.models.frozen.encoder import frozen_vit
+from crossfade.models.frozen.features import FeatureCache
+from crossfade.pipeline.config.schema import Pair
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
-from crossfade.renderer.render import render_video
 from crossfade.teachers.answers.correction import Corrected, Corrector, erased_classes
 from crossfade.teachers.answers.marks import mask_to_text
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
@@ -52,13 +52,13 @@ from crossfade.teachers.regions.sam import distinct
 from crossfade.teachers.regions.similarity import frame_embeddings
 from crossfade.teachers.rules import Rules
 from crossfade.teachers.teach import Labeler, fit_teacher, load_fitted
-from crossfade.tracking.base import NoTracker
+from crossfade.teachers.vote import CANDIDATES
+from crossfade.teachers.vote.count import Vote
+from crossfade.teachers.vote.predictions import Prediction
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains
+from crossfade.training.tracking.base import NoTracker
 from crossfade.training.trainer import Trainer
-from crossfade.vote import CANDIDATES
-from crossfade.vote.count import Vote
-from crossfade.vote.predictions import Prediction
 
 FILE = Path(__file__).parents[1] / "golden/versions.npz"
 SHARE = 0.002
@@ -313,7 +313,7 @@ def main() -> None:
         key, now = key_of(name), measure(name)
         if key in known and not is_same(name, known[key], now):
             sys.exit(
-                f"results have changed: raise {name} in crossfade/versions.py first, so that users' are made again"
+                f"results have changed: raise {name} in crossfade/core/versions.py first, so that users' are made again"
             )
         results[key] = known.get(key, now)
     np.savez_compressed(FILE, **results)

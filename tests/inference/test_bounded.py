@@ -7,17 +7,17 @@ from helpers.toy_video import COLORS, SPACE, ColorReader, reader, scene, video_o
 from torch import nn
 
 import crossfade as cf
-from crossfade.data.video.writer import VideoWriter
-from crossfade.frozen.features import FeatureCache
 from crossfade.inference.bounded import BoundedStream
 from crossfade.inference.predict import Request, predict_video
 from crossfade.inference.runner import frame_logits, open_stream
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import detail_branch
 from crossfade.models.frame.base import FrameOutput
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.windows import spans
+from crossfade.models.frozen.features import FeatureCache
 
 TINY = {"encoder": "test_vit", "pretrained": False, "channels": 16}
 

@@ -3,10 +3,10 @@
 import numpy as np
 import pytest
 
-from crossfade.data.video.reader import FileFrames
-from crossfade.data.video.writer import VideoWriter
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.inference.calibration import sample_videos
+from crossfade.media.video.reader import FileFrames
+from crossfade.media.video.writer import VideoWriter
 
 SIZE = (32, 48)
 

@@ -16,12 +16,12 @@ from timm.layers import Conv2dSame
 
 import crossfade as cf
 from crossfade.cli.main import main
+from crossfade.core.errors import UserError
 from crossfade.data.dataset import fitted_size, frame_to_tensor
-from crossfade.data.video.writer import VideoWriter
-from crossfade.errors import UserError
 from crossfade.inference.export import export
 from crossfade.inference.resizing import fitted_size_in_graph, resize_in_graph
 from crossfade.inference.runtimes import int8_runtime, load_onnx
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork

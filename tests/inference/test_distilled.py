@@ -16,18 +16,18 @@ from torch import nn
 
 from crossfade.cli import predict_steps
 from crossfade.cli.main import main
-from crossfade.config.presets import read_presets
+from crossfade.core.files import read_json
 from crossfade.data.dataset import frame_to_tensor
-from crossfade.data.video.reader import open_frames
-from crossfade.data.video.writer import VideoWriter
 from crossfade.inference import stream
 from crossfade.inference.export import export
 from crossfade.inference.folding import folded, is_foldable
 from crossfade.inference.stream import MIN_FRAMES_IF_FOLDED, Segmenter, segment
-from crossfade.io.files import read_json
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
+from crossfade.pipeline.config.presets import read_presets
 
 SIZE = (64, 96)
 

@@ -13,11 +13,11 @@ from crossfade.inference.enlarging import labels_at
 from crossfade.inference.export import FORMATS, export, runner_for, with_onnx_runtime
 from crossfade.inference.graphs import Graphs, plan_of
 from crossfade.inference.resizing import resize_in_graph
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.config import Arguments
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FRAME_MODELS, FrameModelConfig
-from crossfade.optical_flow.field import OpticalFlow
 
 pytestmark = pytest.mark.slow
 

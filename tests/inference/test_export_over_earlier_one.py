@@ -11,9 +11,9 @@ from helpers.toy_video import SPACE
 
 import crossfade as cf
 from crossfade.cli.main import main
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.core.results import replacing_files
 from crossfade.inference.export import export
-from crossfade.io.results import replacing_files
 from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, Model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.temporal.base import NoMemory

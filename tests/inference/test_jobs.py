@@ -16,10 +16,10 @@ from PIL import Image
 
 import crossfade as cf
 from crossfade.cli.main import main
-from crossfade.data.video.reader import open_frames
-from crossfade.data.video.writer import VideoWriter
+from crossfade.core.files import read_json, write_json, write_png
 from crossfade.inference.notes import Tally
-from crossfade.io.files import read_json, write_json, write_png
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import save_model
 
 FRAMES = squares(24)[0]

@@ -15,20 +15,20 @@ import torch
 from helpers.toy_video import COLORS, SPACE, reader
 
 import crossfade as cf
-from crossfade.adaptation.adapt import WORK
-from crossfade.adaptation.layout import MODELS
 from crossfade.cli.main import main
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_png
 from crossfade.data.label_space import LabelSpace
-from crossfade.data.video.live import LiveVideo
-from crossfade.data.video.writer import VideoWriter
-from crossfade.errors import UserError
-from crossfade.frozen.precision import Precision
 from crossfade.inference.key_frames import MAX_WAITING, Forward, Frame, KeyFrameTeacher, both_ways
 from crossfade.inference.motion import Motion
 from crossfade.inference.stream import Segmenter, live_predictions, segment
-from crossfade.io.files import write_png
+from crossfade.media.video.live import LiveVideo
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import Model, load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frozen.precision import Precision
+from crossfade.pipeline.adaptation.adapt import WORK
+from crossfade.pipeline.adaptation.layout import MODELS
 from crossfade.pipeline.result_teacher import TEACHER_FOLDERS, key_frame_teacher
 
 pytestmark = pytest.mark.slow

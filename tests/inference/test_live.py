@@ -28,13 +28,13 @@ from helpers.toy_video import SPACE
 
 import crossfade as cf
 from crossfade.cli.main import main
-from crossfade.data.video import live
-from crossfade.data.video.addresses import parse_input, shown
-from crossfade.data.video.live import LiveVideo
-from crossfade.data.video.live_writer import LiveFileWriter, StreamWriter
-from crossfade.data.video.reader import open_frames
-from crossfade.data.video.writer import VideoWriter
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.media.video import live
+from crossfade.media.video.addresses import parse_input, shown
+from crossfade.media.video.live import LiveVideo
+from crossfade.media.video.live_writer import LiveFileWriter, StreamWriter
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork

@@ -4,7 +4,7 @@ import numpy as np
 from helpers.quick_adaptation import write_model
 
 from crossfade.cli.main import main
-from crossfade.io.files import write_png
+from crossfade.core.files import write_png
 
 
 def test_photos_of_many_shapes_get_one_note_of_each_kind(tmp_path, monkeypatch, capsys):

@@ -19,12 +19,12 @@ from pycocotools.coco import COCO
 
 import crossfade as cf
 from crossfade.cli.main import main
-from crossfade.data.video.writer import VideoWriter
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, write_png
 from crossfade.inference.outputs.masks import palette_png
 from crossfade.inference.outputs.polygons import regions_of
 from crossfade.inference.predict import Request, predict_video
-from crossfade.io.files import read_json, write_png
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import Model
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning:pycocotools")

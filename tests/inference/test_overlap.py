@@ -8,18 +8,18 @@ import pytest
 import torch
 from helpers.toy_video import COLORS, SPACE, reader
 
+from crossfade.core.device import takes_threads
+from crossfade.core.threads import overlapped
 from crossfade.data.dataset import resize_frame
-from crossfade.data.video.live import Position
-from crossfade.data.video.sizes import shrunk
-from crossfade.data.video.writer import VideoWriter
-from crossfade.device import takes_threads
 from crossfade.inference import speed_advice, stream
 from crossfade.inference.export import export
 from crossfade.inference.exported import load_exported
 from crossfade.inference.predict import Request, predict_video
 from crossfade.inference.stream import Segmenter, live_predictions, segment
+from crossfade.media.video.live import Position
+from crossfade.media.video.sizes import shrunk
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import Model
-from crossfade.threads import overlapped
 
 pytestmark = pytest.mark.slow
 

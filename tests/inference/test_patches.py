@@ -12,15 +12,15 @@ from helpers.toy_memory import remembering_model, squares
 from helpers.toy_video import COLORS, SPACE
 
 import crossfade as cf
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_png
 from crossfade.data.label_space import LabelSpace
-from crossfade.errors import UserError
-from crossfade.frozen.precision import Precision
 from crossfade.inference import patches
 from crossfade.inference.export import export
 from crossfade.inference.stream import Segmenter, segment
-from crossfade.io.files import write_png
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.patchwise import Patchwise
+from crossfade.models.frozen.precision import Precision
 from crossfade.models.starting_weights import with_classes
 
 SIDE, ARRIVAL = 16, 5

@@ -15,15 +15,15 @@ from helpers.toy_video import COLORS, SPACE
 
 import crossfade as cf
 from crossfade.cli.main import main
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, write_png
 from crossfade.data.label_space import LabelSpace
-from crossfade.data.video.live import LiveVideo
-from crossfade.data.video.writer import VideoWriter
-from crossfade.errors import UserError
 from crossfade.inference.export import export
 from crossfade.inference.remembering import RememberingStream
 from crossfade.inference.stream import Segmenter, live_predictions, segment
 from crossfade.inference.together import last_labels
-from crossfade.io.files import read_json, write_png
+from crossfade.media.video.live import LiveVideo
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import save_model
 from crossfade.models.starting_weights import with_classes
 

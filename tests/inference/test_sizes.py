@@ -11,8 +11,8 @@ from helpers.toy_network import ToyFrame, toy_video
 from helpers.toy_video import SPACE
 
 import crossfade as cf
-from crossfade.data.video.reader import open_frames
 from crossfade.inference.predict import Request, predict_video
+from crossfade.media.video.reader import open_frames
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork

@@ -11,11 +11,11 @@ from helpers.toy_video import COLORS, SPACE, reader
 
 import crossfade as cf
 from crossfade.cli.main import main
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_png
 from crossfade.data.label_space import load_label_space
-from crossfade.data.video.writer import VideoWriter
-from crossfade.errors import UserError
 from crossfade.inference.steady import SteadyStream
-from crossfade.io.files import write_png
+from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import Model, annotate_model, read_description, save_model
 from crossfade.models.shipped import shipped_models
 from crossfade.models.third_party import SETTINGS, save_own_model

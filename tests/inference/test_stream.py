@@ -10,16 +10,16 @@ import torch
 from helpers.toy_training import ToyNetwork
 from helpers.toy_video import COLORS, reader, scene
 
+from crossfade.core.threads import prefetched
 from crossfade.inference.averaging import AveragedStream, AveragingConfig, WindowedStream
 from crossfade.inference.enlarging import label_map, labels_at
 from crossfade.inference.runner import frame_logits
 from crossfade.inference.stream import estimated_optical_flow, stream
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.frame.base import upsample
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.threads import prefetched
 
 SIZE = (32, 48)
 

@@ -12,6 +12,7 @@ from helpers.toy_video import SPACE
 
 import crossfade as cf
 from crossfade.cli.main import main
+from crossfade.core.files import write_png
 from crossfade.data.dataset import frame_to_tensor
 from crossfade.inference.export import MIN_FRAMES_TO_TRACE, export, runner_for
 from crossfade.inference.graphs import Graphs
@@ -19,7 +20,6 @@ from crossfade.inference.quantize import quantize
 from crossfade.inference.quantize_tokens import quantize_by_token
 from crossfade.inference.resizing import PlainAntialiasing
 from crossfade.inference.runtimes import load_onnx
-from crossfade.io.files import write_png
 from crossfade.models.checkpoint_io import save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig

@@ -8,7 +8,7 @@ import pytest
 from labels import test_reader
 from labels.test_reader import COLORS, PHOTO, indexed, read, save
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.labels.classes.class_list import read_classes
 from crossfade.labels.masks.blended_colors import survey
 

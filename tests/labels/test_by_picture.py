@@ -13,14 +13,14 @@ from labels import test_reader
 from labels.test_reader import COLORS, IDS, indexed, read, save
 from PIL import Image
 
-from crossfade.data.video.reader import FileFrames
-from crossfade.data.video.writer import VideoWriter
+from crossfade.core.errors import UserError
 from crossfade.datasets import input_states, prepare_data_set
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.frames_with_labels import open_labeled
-from crossfade.errors import UserError
 from crossfade.labels.assignment import by_picture
 from crossfade.labels.exports.shapes import to_runs
+from crossfade.media.video.reader import FileFrames
+from crossfade.media.video.writer import VideoWriter
 
 pytestmark = pytest.mark.slow
 

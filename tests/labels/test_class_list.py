@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 
 from crossfade.cli.main import main
-from crossfade.config.experiments import experiment_text
-from crossfade.config.load import parse
-from crossfade.config.schema import check_params
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.core.yaml_files import parse
 from crossfade.labels.classes.class_list import ClassList, find_label_space, read_classes
+from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace
 

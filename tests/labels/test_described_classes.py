@@ -6,8 +6,8 @@ import pytest
 
 from crossfade.cli.main import main
 from crossfade.data.rest import rest_class
+from crossfade.data.visualization import overlay
 from crossfade.labels.classes.class_list import typed_classes
-from crossfade.visualization import overlay
 
 TEXT = "a pale, 3 cm long insect"
 FORMS = {

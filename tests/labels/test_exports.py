@@ -7,11 +7,11 @@ import numpy as np
 import pytest
 from matplotlib.path import Path as Outline
 
-from crossfade.data.images import read_label
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.labels.classes.class_list import ClassList, read_classes
 from crossfade.labels.exports import brush, read_annotations, shapes
 from crossfade.labels.exports.tasks import write_tasks
+from crossfade.media.images import read_label
 from tests.helpers.exports import cvat_export, label_studio_export, png, zipped
 
 SIZE = (8, 10)

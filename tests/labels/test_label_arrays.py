@@ -11,8 +11,8 @@ from datasets.test_footage import drive
 from labels import test_reader
 from labels.test_reader import CLASSES, COLORS, LABEL, PHOTO, folder, read, save
 
-from crossfade.data.images import read_image, read_original
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.media.images import read_image, read_original
 
 space = test_reader.space
 IDS, DEPTH = LABEL.astype(np.float32), np.linspace(1, 9, LABEL.size, dtype=np.float32).reshape(LABEL.shape)

@@ -4,13 +4,13 @@ import cv2
 import numpy as np
 import pytest
 
-from crossfade.data.folders import labels_of, match_labels
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_png
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import find_files
 from crossfade.datasets.footage.files import open_videos
-from crossfade.errors import UserError
-from crossfade.io.files import write_png
-from crossfade.labels.pictures.content import content_of, masks_among
+from crossfade.media.folders import labels_of, match_labels
+from crossfade.media.pictures.content import content_of, masks_among
 
 PHOTO = np.random.default_rng(0).integers(0, 255, (24, 32, 3), np.uint8)
 MASK = np.repeat(np.array([[0, 1, 7, 1]], np.uint8), 24, 0).repeat(8, 1)

@@ -9,16 +9,16 @@ import pytest
 from datasets.test_footage import drive
 from PIL import Image
 
-from crossfade.data.video.reader import open_frames
+from crossfade.core.errors import UserError
 from crossfade.datasets import prepare_data_set
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import find_files
 from crossfade.datasets.frames_with_labels import open_labeled
-from crossfade.errors import UserError
 from crossfade.labels.classes.class_list import read_classes
 from crossfade.labels.classes.id_table import read_table
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.overview import classes_of, mapping_lines, read_classes_at_full_size, read_examples, sheet_rows
+from crossfade.media.video.reader import open_frames
 
 CLASSES = np.zeros((72, 96), np.uint8)
 CLASSES[:20], CLASSES[40:56, 8:40] = 1, 2

@@ -10,11 +10,11 @@ import yaml
 from helpers.quick_adaptation import pan, write_video
 
 from crossfade.cli.main import main
-from crossfade.config.schema import read_params
+from crossfade.core.files import write_png, write_zip
 from crossfade.datasets.footage.config import FootageLabels
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.labels import match_footage
-from crossfade.io.files import write_png, write_zip
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.workspace import Workspace

@@ -9,11 +9,11 @@ import yaml
 from labels import test_reader
 from labels.test_reader import CLASSES, COLORS, PHOTO, folder, indexed, read, save
 
-from crossfade.adaptation.init_experiment import Side, plan_experiment
+from crossfade.core.errors import UserError
 from crossfade.datasets import inspection
-from crossfade.errors import UserError
 from crossfade.labels.classes.class_list import ClassList, find_classes, read_classes
 from crossfade.labels.exports.shapes import to_runs
+from crossfade.pipeline.adaptation.init_experiment import Side, plan_experiment
 
 pytestmark = pytest.mark.slow
 

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 from helpers.quick_adaptation import pan, write_video
 
+from crossfade.core.files import write_png
 from crossfade.datasets import prepare_data_set
-from crossfade.io.files import write_png
 
 
 def write_source(root, ids, suffix=""):

@@ -8,9 +8,9 @@ import pytest
 from labels.test_exports import CVAT_ROAD, coco, cvat, task, written
 from labels.test_reader import CLASSES, PHOTO, indexed, save
 
+from crossfade.core.errors import UserError
 from crossfade.datasets.inspection import Side, describe_domain, inspect_domain
 from crossfade.datasets.source_folder import stated_classes
-from crossfade.errors import UserError
 from crossfade.labels.classes.class_list import ClassList
 from crossfade.labels.exports import label_studio, read_annotations
 from crossfade.labels.exports.shapes import to_runs

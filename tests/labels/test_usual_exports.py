@@ -11,8 +11,8 @@ from helpers.exports import zipped
 from labels import test_reader
 from labels.test_reader import CLASSES, PHOTO, read, save
 
+from crossfade.core.errors import UserError
 from crossfade.datasets.frames_with_labels import open_labeled
-from crossfade.errors import UserError
 from crossfade.labels.exports.shapes import to_runs
 
 space = test_reader.space

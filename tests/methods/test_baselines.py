@@ -4,11 +4,11 @@ import pytest
 import torch
 from helpers.toy_network import CLASSES, toy_clip, toy_video
 
-from crossfade.losses.entropy import entropy_loss
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods import build_method
 from crossfade.methods.components.adversarial import MIN_INPUT_SIDE, Discriminators
 from crossfade.methods.tps import TPSConfig
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.models.losses.entropy import entropy_loss
 
 pytestmark = pytest.mark.slow
 

@@ -6,8 +6,8 @@ from helpers.shallow import shorten_encoders
 from helpers.toy_network import CLASSES, toy_clip, toy_video
 from torch import nn
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import ClipNeeds
-from crossfade.errors import UserError
 from crossfade.methods import build_method
 from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy
 from crossfade.models.batch_norm import (

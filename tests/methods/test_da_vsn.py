@@ -6,9 +6,9 @@ import torch
 from helpers.toy_network import CLASSES, FineFrame, decide, toy_clip, toy_video
 from helpers.unchanged import NO_GEOMETRIC
 
-from crossfade.losses.temporal_consistency import confident_consistency
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods import build_method
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.models.losses.temporal_consistency import confident_consistency
 
 
 def build(temporal="fusion", **raw):

@@ -7,12 +7,12 @@ import torch
 from helpers.toy_network import CLASSES, TOY, ToyFrame, toy_clip
 from helpers.unchanged import NO_GEOMETRIC
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip
-from crossfade.errors import UserError
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods import build_method
 from crossfade.models.temporal.davss import DAVSS, DAVSSModuleConfig
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
 
 pytestmark = pytest.mark.slow
 

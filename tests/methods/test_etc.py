@@ -8,11 +8,11 @@ import torch
 from helpers.toy_network import CLASSES, toy_clip, toy_video
 from helpers.unchanged import NO_GEOMETRIC
 
+from crossfade.core.errors import UserError
 from crossfade.data.transforms.photometric import NO_PHOTOMETRIC
-from crossfade.errors import UserError
-from crossfade.losses.temporal_consistency import temporal_loss
 from crossfade.methods import build_method
 from crossfade.methods.components.forward import run
+from crossfade.models.losses.temporal_consistency import temporal_loss
 
 pytestmark = pytest.mark.slow
 

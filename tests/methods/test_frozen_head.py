@@ -10,10 +10,9 @@ from helpers.toy_network import toy_video
 from helpers.toy_towns import TOWNS
 from helpers.toy_video import CLASSES, scene, video_on_disk
 
-from crossfade.config.schema import check_params, read_params
+from crossfade.core.errors import DownloadError, UserError
+from crossfade.core.files import read_json
 from crossfade.data.dataset import ClipDataset
-from crossfade.errors import DownloadError, UserError
-from crossfade.io.files import read_json
 from crossfade.methods import build_method
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
@@ -21,6 +20,7 @@ from crossfade.models.frame import encoder_weights
 from crossfade.models.frame.base import upsample
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.config.schema import check_params, read_params
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace

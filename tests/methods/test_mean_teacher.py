@@ -6,16 +6,16 @@ import pytest
 import torch
 from helpers.toy_video import CLASSES, video_on_disk
 
-from crossfade.config.presets import preset
+from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE, Clip
 from crossfade.data.transforms.geometric import GeometricConfig
 from crossfade.data.transforms.target_style import recolored
 from crossfade.data.transforms.zoomed_crop import zoomed_crops
-from crossfade.errors import UserError
 from crossfade.methods import build_method
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.base import FrameOutput
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.config.presets import preset
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.diagnosis import DeployedModelProbe
 from crossfade.training.domains import Domains, dataset_for

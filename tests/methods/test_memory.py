@@ -6,7 +6,7 @@ from helpers.toy_memory import SIZE, SPEED, as_clip, remembering_model, squares
 from helpers.toy_network import toy_video
 from helpers.toy_video import SPACE
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.methods import build_method
 from crossfade.methods.components.memory_examples import continuous_shots, ends_of
 from crossfade.models.temporal.memory.carriers import CARRIERS

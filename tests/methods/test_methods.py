@@ -9,8 +9,8 @@ from helpers.exact_resume import assert_resumes_exactly
 from helpers.toy_network import CLASSES, toy_clip, toy_video
 from pydantic import ValidationError
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import ClipNeeds
-from crossfade.errors import UserError
 from crossfade.methods import METHODS, build_method
 from crossfade.methods.base import Method, MethodConfig
 from crossfade.methods.components.cross_domain_mixing import LongTailBank

@@ -6,9 +6,9 @@ import torch
 from helpers.toy_network import CLASSES, ToyFrame, toy_clip, toy_video
 from helpers.unchanged import NO_GEOMETRIC
 
+from crossfade.core.errors import UserError
 from crossfade.data.sampler import StepSampler
 from crossfade.data.transforms.photometric import NO_PHOTOMETRIC
-from crossfade.errors import UserError
 from crossfade.methods import build_method
 from crossfade.methods.components.mic_parts import (
     HIDDEN_RGB,

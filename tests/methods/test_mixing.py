@@ -1,5 +1,6 @@
 import torch
 
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods.components.mixing import (
     Layer,
     box_mask,
@@ -9,7 +10,6 @@ from crossfade.methods.components.mixing import (
     pick_classes,
     present_classes,
 )
-from crossfade.optical_flow.field import OpticalFlow
 
 SIZE = (6, 8)
 

@@ -5,8 +5,8 @@ import torch
 from helpers.toy_network import CLASSES, toy_clip, toy_video
 from pydantic import ValidationError
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE
-from crossfade.errors import UserError
 from crossfade.methods import build_method
 
 METHODS = ["self_training", "mic", "quadmix", "stcl", "tps", "pixmatch"]

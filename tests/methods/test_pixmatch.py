@@ -4,7 +4,7 @@ import pytest
 import torch
 from helpers.toy_network import CLASSES, toy_clip, toy_video
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.methods import build_method
 from crossfade.methods.pixmatch import PixMatchConfig
 

@@ -10,6 +10,8 @@ import torch
 from helpers.toy_network import CLASSES, toy_clip, toy_video
 
 from crossfade.data.clip import ClipNeeds
+from crossfade.evaluation.metrics.pseudo_label_quality import best_of, only_true, refinement
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods import METHODS, build_method
 from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy
 from crossfade.methods.components.forward import run_frames
@@ -22,8 +24,6 @@ from crossfade.methods.components.pseudo_labels import (
     pseudo_labels,
     running_thresholds,
 )
-from crossfade.metrics.pseudo_label_quality import best_of, only_true, refinement
-from crossfade.optical_flow.field import OpticalFlow
 
 ROOT = Path(__file__).resolve().parents[2]
 

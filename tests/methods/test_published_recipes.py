@@ -7,12 +7,12 @@ import torch
 from helpers.loss_curves import EXPERIMENTS, FILE, STREET, TOLERANCE, params_of, setting, train, trained_recipes
 from helpers.toy_network import CLASSES, ToyFrame, toy_clip, toy_video
 
-from crossfade.config.presets import preset
 from crossfade.data.clip import ClipNeeds
 from crossfade.data.transforms.photometric import CAFFE_MEAN_RGB, NO_PHOTOMETRIC, wrapped
 from crossfade.methods import build_method, method_config
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.config.presets import preset
 
 pytestmark = pytest.mark.medium
 

@@ -12,10 +12,10 @@ from helpers.toy_network import CLASSES, FineFrame, ToyFrame, decide, toy_clip, 
 from helpers.unchanged import NO_GEOMETRIC
 from pydantic import ValidationError
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip
 from crossfade.data.transforms.photometric import NO_PHOTOMETRIC
-from crossfade.errors import UserError
-from crossfade.losses.temporal_consistency import temporal_loss
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods import build_method
 from crossfade.methods.components.cross_domain_mixing import MixingConfig, Patches, Templates, choose_patches
 from crossfade.methods.components.forward import run
@@ -25,8 +25,8 @@ from crossfade.methods.components.pseudo_labels import (
     LabelConfig,
     pseudo_labels,
 )
+from crossfade.models.losses.temporal_consistency import temporal_loss
 from crossfade.models.weight_files import module_hash
-from crossfade.optical_flow.field import OpticalFlow
 
 pytestmark = pytest.mark.slow
 

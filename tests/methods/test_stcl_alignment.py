@@ -8,11 +8,11 @@ from helpers.unchanged import NO_GEOMETRIC
 
 from crossfade.data.clip import Clip
 from crossfade.data.transforms.photometric import NO_PHOTOMETRIC
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods import build_method
 from crossfade.methods.components.category_alignment import _assign_by_prediction
 from crossfade.methods.components.forward import run
 from crossfade.models.temporal.schedule import SlidingMemory
-from crossfade.optical_flow.field import OpticalFlow
 
 PLAIN = {
     "source_geometric": NO_GEOMETRIC.model_dump(),

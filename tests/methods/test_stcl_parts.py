@@ -6,16 +6,16 @@ import torch
 from helpers.toy_network import CLASSES, ToyFrame, toy_clip, toy_video
 from helpers.unchanged import NO_GEOMETRIC
 
-from crossfade.config.experiments import experiment_text
-from crossfade.config.schema import check_params
 from crossfade.data.label_space import load_label_space
 from crossfade.data.transforms.photometric import NO_PHOTOMETRIC
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods import build_method
 from crossfade.methods.components.cross_domain_mixing import LongTailBank
 from crossfade.methods.components.forward import fuse
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.schema import check_params
 
 PLAIN = {
     "source_geometric": NO_GEOMETRIC.model_dump(),

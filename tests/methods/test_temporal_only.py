@@ -7,12 +7,12 @@ import torch
 from helpers.exact_resume import assert_resumes_exactly
 from helpers.toy_network import CLASSES, TOY, toy_clip, toy_video
 
-from crossfade.errors import UserError
-from crossfade.frozen.precision import Precision
+from crossfade.core.errors import UserError
 from crossfade.methods import build_method
 from crossfade.methods.temporal_only import CachedOutputs
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frozen.precision import Precision
 from crossfade.models.weight_files import module_hash
 
 pytestmark = pytest.mark.slow

@@ -10,19 +10,19 @@ import yaml
 from helpers.toy_towns import TOWNS
 from helpers.toy_video import CLASSES, video_on_disk
 
-from crossfade.config.presets import preset
-from crossfade.config.schema import check_params, read_params
+from crossfade.core.errors import UserError
+from crossfade.core.results import checksums
 from crossfade.data.dataset import ClipDataset
-from crossfade.errors import UserError
-from crossfade.frozen.precision import FastestProducts, Precision
-from crossfade.io.results import checksums
 from crossfade.methods import build_method, method_config
 from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
 from crossfade.methods.components.whole_frames import WholeFrames
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frozen.precision import FastestProducts, Precision
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.config.presets import preset
+from crossfade.pipeline.config.schema import check_params, read_params
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.label import label
 from crossfade.pipeline.train import train_recipe

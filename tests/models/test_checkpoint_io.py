@@ -5,9 +5,9 @@ import json
 import pytest
 import torch
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json
 from crossfade.data.label_space import load_label_space
-from crossfade.errors import UserError
-from crossfade.io.files import read_json
 from crossfade.models.checkpoint_io import halve_model, is_whole, load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig

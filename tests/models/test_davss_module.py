@@ -9,13 +9,13 @@ from helpers.golden_rule import key_list, normal, synthetic, uniform, worst
 
 from crossfade.inference.enlarging import labels_at
 from crossfade.inference.runner import frame_logits
-from crossfade.losses.davss import correction_loss, semantic_loss
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.base import upsample
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.pretrained import IMPORTERS
-from crossfade.pretrained.convert import converted
+from crossfade.models.losses.davss import correction_loss, semantic_loss
+from crossfade.models.pretrained import IMPORTERS
+from crossfade.models.pretrained.convert import converted
 
 pytestmark = pytest.mark.slow
 

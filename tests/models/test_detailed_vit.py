@@ -4,8 +4,8 @@ import pytest
 import torch
 from helpers.toy_video import SPACE
 
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import load_label_space
-from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig

@@ -6,9 +6,9 @@ import pytest
 import torch
 from safetensors.torch import load_file, save_file
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, sha256
 from crossfade.data.label_space import load_label_space
-from crossfade.errors import UserError
-from crossfade.io.files import read_json, sha256
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 

@@ -4,7 +4,7 @@ import pytest
 import torch
 from helpers.shallow import shorten_encoders
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.frame import FrameModelConfig, build_frame_model
 
 pytestmark = pytest.mark.slow

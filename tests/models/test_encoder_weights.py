@@ -8,10 +8,10 @@ from helpers.published_forward import deeplab_keys
 from helpers.shallow import shorten_encoders, shorten_resnet
 from safetensors.torch import save_file
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.frame import FrameModelConfig, build_frame_model
-from crossfade.pretrained import IMPORTERS
-from crossfade.pretrained.convert import converted
+from crossfade.models.pretrained import IMPORTERS
+from crossfade.models.pretrained.convert import converted
 
 pytestmark = pytest.mark.slow
 

@@ -6,7 +6,7 @@ import torch
 from helpers.shallow import shorten_encoders, shorten_resnet
 from safetensors.torch import save_file
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.models.frame import FRAME_MODELS, FrameModelConfig, build_frame_model, deeplab_v2

@@ -10,8 +10,8 @@ from helpers.shallow import shorten_encoders
 from huggingface_hub.errors import LocalEntryNotFoundError
 from safetensors.torch import save_file
 
+from crossfade.core.errors import DownloadError, UserError
 from crossfade.data.label_space import load_label_space
-from crossfade.errors import DownloadError, UserError
 from crossfade.models.checkpoint_io import WEIGHTS, halve_model, load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig, encoder_weights

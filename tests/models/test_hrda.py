@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 import torch
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.methods import build_method
 from crossfade.models.frame import FrameModelConfig, build_frame_model
 from crossfade.models.frame.hrda import HRDA, HRDAConfig, _paste_crops

@@ -14,7 +14,7 @@ import torch
 from helpers.toy_video import SPACE, video_on_disk
 from huggingface_hub.errors import LocalEntryNotFoundError
 
-from crossfade.errors import DownloadError
+from crossfade.core.errors import DownloadError
 from crossfade.models import hub
 from crossfade.models.frame import encoder_weights
 from crossfade.teachers.base import TeacherContext

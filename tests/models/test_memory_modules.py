@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.temporal.dtern import GlobalExemplarModule

@@ -7,8 +7,8 @@ import torch
 import torch.nn.functional as F
 from helpers.shallow import shorten_encoders
 
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import load_label_space
-from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig, build_frame_model

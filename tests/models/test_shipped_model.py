@@ -4,12 +4,12 @@ import numpy as np
 import pytest
 
 import crossfade as cf
+from crossfade.core.errors import DownloadError
+from crossfade.core.files import sha256
 from crossfade.data.label_space import load_label_space
-from crossfade.errors import DownloadError
-from crossfade.io.files import sha256
+from crossfade.datasets.renderer.render import render_video
 from crossfade.models.checkpoint_io import WEIGHTS, read_description
 from crossfade.models.shipped import shipped_models
-from crossfade.renderer.render import render_video
 
 pytestmark = pytest.mark.slow
 

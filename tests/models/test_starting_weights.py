@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 import torch
 
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import load_label_space
-from crossfade.errors import UserError
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.starting_weights import class_merging, converted_weights, with_classes

@@ -16,9 +16,9 @@ from torch import nn
 
 import crossfade
 from crossfade.cli.main import main
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import LabelSpace, load_label_space
-from crossfade.data.video.writer import VideoWriter
-from crossfade.errors import UserError
+from crossfade.media.video.writer import VideoWriter
 from crossfade.methods import METHODS, build_method
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.frame.third_party import OwnModel, OwnModelConfig

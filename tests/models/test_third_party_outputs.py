@@ -11,7 +11,7 @@ from safetensors.torch import load_file
 from torch import nn
 
 import crossfade as cf
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.settings_summary import assumptions
 from crossfade.models.third_party import save_own_model, write_start

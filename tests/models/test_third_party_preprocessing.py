@@ -12,9 +12,9 @@ from helpers.library_models import save_transforms, smooth_frame, smp_model, tra
 
 import crossfade as cf
 from crossfade.cli.options import add_model_options, read_model_folders, read_models
+from crossfade.core.errors import UserError
 from crossfade.data.dataset import fitted_size
 from crossfade.data.input_size import InputSize, Resizing
-from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.settings_summary import assumptions
 from crossfade.models.third_party import SETTINGS, save_own_model

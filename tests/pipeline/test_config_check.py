@@ -7,8 +7,8 @@ import pytest
 import yaml
 from helpers.toy_towns import TOWNS
 
-from crossfade.errors import UserError
-from crossfade.legacy.renamed import warn_once
+from crossfade.core.errors import UserError
+from crossfade.core.migrations.keys import warn_once
 from crossfade.pipeline import versions
 from crossfade.pipeline.config_check import check
 from crossfade.pipeline.workspace import Workspace

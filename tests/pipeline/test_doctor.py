@@ -10,14 +10,14 @@ import torch
 import yaml
 
 from crossfade.cli.main import main
-from crossfade.config.schema import read_params
+from crossfade.core.errors import UserError
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
 from crossfade.datasets import prepare_data_set
-from crossfade.errors import UserError
-from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
-from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
+from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.doctor import examine, find_misalignment
 from crossfade.pipeline.workspace import Workspace
 

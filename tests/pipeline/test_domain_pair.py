@@ -6,11 +6,11 @@ from unittest.mock import DEFAULT, Mock
 import pytest
 import yaml
 
-from crossfade.config.schema import check_params, read_params
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, write_json
 from crossfade.data.manifest import Manifest
-from crossfade.errors import UserError
-from crossfade.io.files import read_json, write_json
 from crossfade.pipeline import domain_pair, prepare
+from crossfade.pipeline.config.schema import check_params, read_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 

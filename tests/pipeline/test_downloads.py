@@ -10,8 +10,8 @@ from dvc.repo import Repo
 from helpers.toy_towns import NETWORK, TOWNS
 
 import stages
-from crossfade.errors import DownloadError
-from crossfade.io.files import write_json
+from crossfade.core.errors import DownloadError
+from crossfade.core.files import write_json
 from crossfade.models.frame import encoders
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import LEFT_OUT, STAND_IN, Workspace

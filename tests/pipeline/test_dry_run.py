@@ -5,10 +5,10 @@ from functools import cache
 import pytest
 import yaml
 
-from crossfade.config.experiments import experiment_names, experiment_text
-from crossfade.config.schema import Params, check_params
 from crossfade.methods.components.ema_teacher import frozen_copy
 from crossfade.models.factory import build_video_network
+from crossfade.pipeline.config.experiments import experiment_names, experiment_text
+from crossfade.pipeline.config.schema import Params, check_params
 from crossfade.pipeline.doctor import _build, dry_run
 
 pytestmark = pytest.mark.slow

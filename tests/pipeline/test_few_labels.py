@@ -4,11 +4,11 @@ import pytest
 import yaml
 from helpers.tiny_layouts import camvid_segnet
 
-from crossfade.config.schema import check_params
+from crossfade.core.errors import UserError
 from crossfade.data.dataset import ClipDataset
-from crossfade.errors import UserError
 from crossfade.methods.base import ClipNeeds
 from crossfade.models.checkpoint_io import read_description
+from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import train_recipe

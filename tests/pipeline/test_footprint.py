@@ -6,11 +6,11 @@ import pytest
 import torch
 from helpers.toy_towns import NETWORK, TOWNS
 
-from crossfade.config.schema import Network, Pair
 from crossfade.data.clip import Clip
 from crossfade.methods import METHODS, build_method
 from crossfade.models.factory import build_video_network
 from crossfade.pipeline import footprint
+from crossfade.pipeline.config.schema import Network, Pair
 from crossfade.training.config import TrainingConfig
 
 pytestmark = pytest.mark.slow

@@ -9,11 +9,11 @@ import yaml
 from helpers.toy_towns import TOWNS
 from labels.test_reader import CLASSES, PHOTO, save
 
-from crossfade.config.schema import read_params
 from crossfade.data import manifest
 from crossfade.data.manifest import Manifest
 from crossfade.datasets.places import within_project
 from crossfade.pipeline import prepare
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.index import is_indexed
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace

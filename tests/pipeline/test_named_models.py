@@ -6,12 +6,12 @@ import yaml
 from helpers.library_models import save_library_model
 from helpers.toy_towns import TOWNS
 
-from crossfade.config.schema import check_params
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import load_label_space
-from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.third_party import load_own_model, trained_own_model
+from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.named_models import load_named_model, model_folder, named_models
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace

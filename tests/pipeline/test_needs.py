@@ -13,11 +13,11 @@ from dvc.repo import Repo
 from helpers.small_adaptation import TEACHER
 from helpers.toy_towns import SELF_TRAINING, TOWNS
 
-from crossfade.config.schema import Params, read_params
-from crossfade.data import room
-from crossfade.errors import UserError
-from crossfade.frozen.precision import Precision
+from crossfade.core import room
+from crossfade.core.errors import UserError
+from crossfade.models.frozen.precision import Precision
 from crossfade.pipeline import durations
+from crossfade.pipeline.config.schema import Params, read_params
 from crossfade.pipeline.needs import Needs, computes_on_cpu
 from crossfade.pipeline.prepare import make_data_set
 from crossfade.pipeline.train import train_recipe

@@ -9,14 +9,14 @@ import torch
 import yaml
 from helpers.toy_towns import SELF_TRAINING, TOWNS
 
-from crossfade.config.schema import check_params
 from crossfade.data.dataset import ClipDataset
-from crossfade.data.images import read_image, read_label
 from crossfade.data.manifest import Reading
+from crossfade.media.images import read_image, read_label
 from crossfade.methods.components.ema_teacher import OfflineConfig
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.video_network import Stream
 from crossfade.pipeline import train
+from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.offline import labeled_offline
 from crossfade.pipeline.prepare import prepare_pair

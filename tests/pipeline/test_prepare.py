@@ -11,10 +11,10 @@ import yaml
 from datasets.test_footage import drive
 from helpers.toy_towns import TOWNS
 
-from crossfade.config.schema import read_params
+from crossfade.core.files import read_json
 from crossfade.datasets import prepare_data_set
-from crossfade.io.files import read_json
 from crossfade.pipeline import prepare
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace

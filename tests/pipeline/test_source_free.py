@@ -4,11 +4,11 @@ import pytest
 import yaml
 from pipeline.test_few_labels import NETWORK, PARAMS
 
-from crossfade.config.schema import check_params
-from crossfade.errors import UserError
-from crossfade.io.files import read_json
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json
 from crossfade.models.checkpoint_io import load_model, read_description
 from crossfade.pipeline.compare import compare_pair
+from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.doctor import dry_run
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.evaluate import score

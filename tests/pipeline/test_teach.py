@@ -8,12 +8,12 @@ import yaml
 from helpers.small_adaptation import TEACHER
 from helpers.toy_towns import SELF_TRAINING, TOWNS
 
-from crossfade.config.experiments import experiment_text
-from crossfade.config.schema import check_params, read_params
-from crossfade.data.thumbnails import thumbnail, to_text
-from crossfade.errors import DownloadError, UserError
-from crossfade.io.files import read_json
+from crossfade.core.errors import DownloadError, UserError
+from crossfade.core.files import read_json
+from crossfade.media.thumbnails import thumbnail, to_text
 from crossfade.models.checkpoint_io import load_model
+from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.schema import check_params, read_params
 from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.offline import runnable_recipe
 from crossfade.pipeline.teach import teach
@@ -23,8 +23,8 @@ from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.config import OfflineConfig
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.teach import fitted_version
-from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
+from crossfade.training.tracking.provenance import read_run
 
 pytestmark = pytest.mark.slow
 

@@ -5,21 +5,21 @@ import pytest
 import yaml
 from helpers.toy_towns import SELF_TRAINING, TOWNS
 
-from crossfade.config.schema import check_params
+from crossfade.core.errors import DownloadError, UserError
+from crossfade.core.files import write_png
 from crossfade.data.dataset import ClipDataset
-from crossfade.errors import DownloadError, UserError
-from crossfade.io.files import write_png
 from crossfade.methods.self_training import SelfTraining
 from crossfade.models.checkpoint_io import load_model, read_description
 from crossfade.models.shipped import model_path
 from crossfade.pipeline import teachers
+from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.teachers import load_teacher
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
-from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
+from crossfade.training.tracking.provenance import read_run
 
 pytestmark = pytest.mark.slow
 

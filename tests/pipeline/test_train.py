@@ -8,14 +8,14 @@ import pytest
 import torch
 from helpers.toy_video import video_on_disk
 
-from crossfade.config.schema import read_params
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.methods import build_method
 from crossfade.methods.base import ClipNeeds
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.starting_weights import network_with_weights
 from crossfade.pipeline import train
+from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.train import adapt
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.training.config import Runtime
@@ -23,7 +23,7 @@ from crossfade.training.domains import dataset_for
 
 pytestmark = pytest.mark.slow
 
-PARAMS = Path(__file__).resolve().parents[2] / "crossfade/config/experiments/street.yaml"
+PARAMS = Path(__file__).resolve().parents[2] / "crossfade/pipeline/config/experiments/street.yaml"
 WIDE = ClipNeeds((-2, -1, 0), ((1, 0), (2, 1), (2, 0)))
 
 

@@ -94,7 +94,7 @@ def end_after(steps: int) -> None:
     from crossfade.pipeline.steps import train_recipe
     from crossfade.training.probe import DeployedModelProbe
 
-    from crossfade.config.schema import read_params
+    from crossfade.pipeline.config.schema import read_params
     from crossfade.pipeline.workspace import Workspace
     from crossfade.training.config import Runtime
 
@@ -124,7 +124,7 @@ def data() -> dict[str, list[float]]:
 
 def flow() -> dict[str, float]:
     """The mean size of the optical flow from the second frame to the first, of every video."""
-    from crossfade.optical_flow.archive import OpticalFlowArchive
+    from crossfade.media.optical_flow.archive import OpticalFlowArchive
 
     files = sorted(Path("artifacts/optical_flow").rglob("*.optical_flow"))
     return {str(file): float(np.abs(OpticalFlowArchive(file).read(1, 0)[0]).mean()) for file in files}
@@ -179,7 +179,7 @@ def options() -> dict[str, dict[str, dict[str, Any]]]:
 
 def pack(folder: Path) -> None:
     """Pack the project without outputs that `dvc checkout` brings back, the experiments, and the numbers."""
-    from crossfade.config.experiments import FOLDER
+    from crossfade.pipeline.config.experiments import FOLDER
 
     listed = subprocess.run(["dvc", "list", ".", "-R", "--dvc-only"], capture_output=True, text=True, check=True)
     cached = {f"project/{name}" for name in listed.stdout.splitlines()}

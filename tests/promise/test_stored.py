@@ -14,9 +14,9 @@ from safetensors.numpy import load_file
 
 import crossfade as cf
 from crossfade.cli.main import main
-from crossfade.config.schema import read_params
 from crossfade.data.manifest import Manifest
-from crossfade.optical_flow.archive import OpticalFlowArchive
+from crossfade.media.optical_flow.archive import OpticalFlowArchive
+from crossfade.pipeline.config.schema import read_params
 
 pytestmark = pytest.mark.medium
 

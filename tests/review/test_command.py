@@ -15,15 +15,15 @@ from helpers.small_adaptation import make_small, write_pan
 from helpers.toy_review import ask, toy_predictions
 
 import crossfade as cf
-from crossfade.adaptation.report import Report
 from crossfade.cli.main import main
-from crossfade.data.video.moments import Moment
-from crossfade.io.lease import this_process
+from crossfade.core.lease import this_process
+from crossfade.media.video.moments import Moment
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.adaptation.report import Report
 from crossfade.review.predictions import Predictions, fingerprint, predict_both
 from crossfade.review.server import ReviewServer
 from crossfade.teachers.answers.file import read_answers, write_answers
-from crossfade.tracking.reviews import find_review
+from crossfade.training.tracking.reviews import find_review
 
 pytestmark = pytest.mark.slow
 

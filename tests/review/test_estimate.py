@@ -6,7 +6,7 @@ import torch
 from helpers.toy_review import scene
 
 from crossfade.data.clip import IGNORE
-from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.review import strata as strata_module
 from crossfade.review.estimate import MIN_ANSWERS, GainEstimator
 from crossfade.review.strata import Strata

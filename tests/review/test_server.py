@@ -7,7 +7,7 @@ from urllib.error import HTTPError
 import pytest
 from helpers.toy_review import CLASSES, ask, served, toy_predictions
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.review.estimate import MIN_ANSWERS
 from crossfade.review.server import ReviewServer
 from crossfade.review.session import Review

@@ -16,13 +16,13 @@ from helpers.toy_review import ask
 
 import crossfade as cf
 from benchmarks.rows import persons
-from crossfade.adaptation import teaching
-from crossfade.adaptation.result import open_review
-from crossfade.adaptation.teaching import open_lesson
 from crossfade.cli.main import main
-from crossfade.data.video.reader import open_frames
-from crossfade.errors import DownloadError, UserError
-from crossfade.io.files import read_json, sha256, write_json
+from crossfade.core.errors import DownloadError, UserError
+from crossfade.core.files import read_json, sha256, write_json
+from crossfade.media.video.reader import open_frames
+from crossfade.pipeline.adaptation import teaching
+from crossfade.pipeline.adaptation.result import open_review
+from crossfade.pipeline.adaptation.teaching import open_lesson
 from crossfade.review.lesson_server import LessonServer
 from crossfade.teachers.answers.file import read_answers
 from crossfade.teachers.answers.marks import mask_from_text
@@ -333,7 +333,7 @@ def test_answers_last_through_a_trimmed_video_further_footage_and_new_names(monk
     lesson = open_lesson(Path("adapted"))
     assert len({*map(lesson.frame_of, lesson.taught().own)} - {None}) == 3
 
-    monkeypatch.setattr("crossfade.adaptation.steps.Work.teach", Mock(side_effect=UserError("stopped")))
+    monkeypatch.setattr("crossfade.pipeline.adaptation.steps.Work.teach", Mock(side_effect=UserError("stopped")))
     Path("classes.txt").write_text("coral\nwater")
     assert main(ADAPT) == 2
     assert '"NEW = reef"' in caplog.text

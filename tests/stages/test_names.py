@@ -31,7 +31,7 @@ def project(tmp_path):
 
 def write(folder, name):
     """A params.yaml in which every name, and a seed, is `name`."""
-    raw = yaml.safe_load((ROOT / "crossfade/config/experiments/street.yaml").read_text("utf-8"))
+    raw = yaml.safe_load((ROOT / "crossfade/pipeline/config/experiments/street.yaml").read_text("utf-8"))
     recipe = raw["recipes"]["source_only"]
     for section in ("data_sets", "optical_flow"):
         raw[section] = {name: raw[section]["street_plain"]}

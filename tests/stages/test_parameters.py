@@ -4,7 +4,7 @@ import pytest
 from dvc.repo import Repo
 
 import stages
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 GRAPH = "stages: {train: {cmd: 'true', params: [steps, recipes.stcl, versions.json: [data]]}}"
 

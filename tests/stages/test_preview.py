@@ -2,7 +2,7 @@
 
 import pytest
 
-from crossfade.data.video.reader import open_frames
+from crossfade.media.video.reader import open_frames
 from stages import preview
 
 pytestmark = pytest.mark.slow

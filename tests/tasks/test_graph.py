@@ -9,7 +9,7 @@ import pytest
 from dvc.dvcfile import Lockfile
 from dvc.repo import Repo
 
-from crossfade.io.files import part_of
+from crossfade.core.files import part_of
 from tasks.graph import _repair
 
 pytestmark = pytest.mark.slow

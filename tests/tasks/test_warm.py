@@ -185,7 +185,7 @@ def test_stages_without_gpus_share_one_server_unless_it_is_off(gpus, switch, ser
 
 
 def test_the_server_sets_what_crossfade_would_have_set(monkeypatch):
-    from crossfade.tracking.send import quiet_environment
+    from crossfade.training.tracking.send import quiet_environment
 
     monkeypatch.setattr(os, "environ", {})
     quiet_environment()

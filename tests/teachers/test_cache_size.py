@@ -11,9 +11,9 @@ from helpers.tiny_sam import tiny_sam
 from helpers.tiny_siglip import tiny_siglip
 from helpers.toy_video import SPACE, video_on_disk
 
-from crossfade.errors import UserError
-from crossfade.frozen import features
+from crossfade.core.errors import UserError
 from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frozen import features
 from crossfade.teachers import encoded
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.foundation_options import FoundationOptions

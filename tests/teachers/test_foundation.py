@@ -11,17 +11,17 @@ import torch
 from helpers.small_adaptation import TEACHER
 from helpers.toy_video import SPACE, scene, video_on_disk
 
+from crossfade.core.errors import UserError
 from crossfade.data.extra_source import ExtraSource
 from crossfade.data.label_space import OWN, load_label_space
 from crossfade.datasets.extra_sources import EXTRA_SOURCES
 from crossfade.datasets.street import towns
-from crossfade.errors import UserError
-from crossfade.frozen.features import FeatureCache
 from crossfade.labels.classes.class_list import ClassList
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frozen.features import FeatureCache
 from crossfade.teachers import foundation, sources
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.foundation import FoundationTeacher
@@ -143,7 +143,7 @@ def test_an_extra_source_of_ones_own_joins_if_the_target_looks_like_it(
 
 
 def test_teachers_do_not_import_the_renderer():
-    code = "import sys, crossfade.teachers.teach; sys.exit('crossfade.renderer' in sys.modules)"
+    code = "import sys, crossfade.teachers.teach; sys.exit('crossfade.datasets.renderer' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
 
 

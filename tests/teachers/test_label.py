@@ -9,7 +9,7 @@ import pytest
 import torch
 from helpers.toy_video import SPACE, reader, scene, video_on_disk
 
-from crossfade.device import takes_threads
+from crossfade.core.device import takes_threads
 from crossfade.inference.averaging import ONCE
 from crossfade.labels.classes.class_list import ClassList
 from crossfade.teachers import label, refine

@@ -13,12 +13,12 @@ from helpers.tiny_sam import ColorFinder
 from helpers.tiny_siglip import ColorScorer, tiny_siglip
 from helpers.toy_video import SPACE, reader, scene, video_on_disk
 
+from crossfade.core.errors import DownloadError, UserError
 from crossfade.data.label_space import OWN
-from crossfade.errors import DownloadError, UserError
-from crossfade.frozen.features import FeatureCache
 from crossfade.inference.averaging import ONCE
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
+from crossfade.models.frozen.features import FeatureCache
 from crossfade.pipeline.versions import label_space_version
 from crossfade.teachers import fitting
 from crossfade.teachers.base import TeacherContext

@@ -2,7 +2,7 @@
 
 import pytest
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.teachers.plan import Plan, plan_teaching
 
 CLASSES, NONE, ALL = ("road", "cone", "background"), frozenset(), frozenset({0, 1, 2})

@@ -10,10 +10,10 @@ import pytest
 import torch
 from torch import nn
 
-from crossfade.frozen.features import FeatureCache
-from crossfade.frozen.precision import Int8Linear, Precision, ReducedEncoder
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
 from crossfade.models.frame.plain_vit import block_outputs
+from crossfade.models.frozen.features import FeatureCache
+from crossfade.models.frozen.precision import Int8Linear, Precision, ReducedEncoder
 from crossfade.models.weight_files import module_hash
 
 
@@ -65,7 +65,7 @@ def test_only_instructions_that_the_cpu_has_are_used(monkeypatch):
 def test_weights_have_seven_bits_where_products_of_eight_overflow():
     """Without VNNI, which this variable hides from oneDNN but not from torch, sums of two products saturate."""
     program = (
-        "import torch; from crossfade.frozen.precision import Int8Linear, Precision; "
+        "import torch; from crossfade.models.frozen.precision import Int8Linear, Precision; "
         "bits = Precision.fastest(torch.device('cpu')).weight_bits; "
         "layer, tokens = torch.nn.Linear(384, 300), torch.randn(300, 384).sign(); "
         "print(bits, float((Int8Linear(layer, bits)(tokens) - layer(tokens)).abs().max().detach()) < 0.05)"

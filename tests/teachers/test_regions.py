@@ -13,11 +13,11 @@ from helpers.toy_video import SPACE, reader, scene, video_on_disk
 from huggingface_hub.errors import LocalEntryNotFoundError
 from safetensors.torch import load_file, save_file
 
-from crossfade.errors import DownloadError, UserError
-from crossfade.frozen.features import FeatureCache
-from crossfade.frozen.precision import Precision
+from crossfade.core.errors import DownloadError, UserError
 from crossfade.inference.averaging import ONCE
 from crossfade.models.frame.frozen_vit import BLOCKS, FrozenViT, FrozenViTConfig
+from crossfade.models.frozen.features import FeatureCache
+from crossfade.models.frozen.precision import Precision
 from crossfade.teachers import fitting, foundation
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.foundation_options import FoundationOptions

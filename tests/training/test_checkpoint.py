@@ -10,15 +10,15 @@ from helpers import toy_training
 from helpers.toy_video import CLASSES, reader
 from pydantic import BaseModel
 
-from crossfade.errors import UserError
-from crossfade.io.files import atomic_folder, atomic_path
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_folder, atomic_path
+from crossfade.core.versions import options_of
 from crossfade.methods import build_method, method_config
 from crossfade.training import checkpoint as module
 from crossfade.training.checkpoint import Checkpoints, remove_checkpoints
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.frozen_weights import MIN_VALUES, FrozenWeights
 from crossfade.training.trainer import Trainer
-from crossfade.versions import options_of
 
 ALONE = SimpleNamespace(device="cpu", gather=lambda steps: steps)
 

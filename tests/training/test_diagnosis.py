@@ -13,31 +13,31 @@ from helpers.toy_network import ToyFrame
 from helpers.toy_video import CLASSES, video_on_disk
 from sklearn.metrics import accuracy_score, jaccard_score
 
-from crossfade.config.schema import Pair, read_params
+from crossfade.core.errors import UserError
 from crossfade.data.dataset import ClipDataset, Domain
 from crossfade.data.manifest import Manifest
 from crossfade.data.sampler import collate
 from crossfade.data.transforms.crop import crop, draw_windows
 from crossfade.data.transforms.geometric import GeometricConfig, Placement, draw_placement, transform
-from crossfade.errors import UserError
 from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.methods import build_method
 from crossfade.methods.base import PseudoLabelRecord
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.config.schema import Pair, read_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.train import adapt
 from crossfade.pipeline.workspace import Workspace
-from crossfade.tracking.base import NoTracker
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.diagnosis import DeployedModelProbe, PseudoLabelMonitor
 from crossfade.training.domains import Domains
 from crossfade.training.optim import OptimizerConfig
+from crossfade.training.tracking.base import NoTracker
 from crossfade.training.trainer import Trainer
 
 pytestmark = pytest.mark.slow
 
-SHIPPED = Path(__file__).resolve().parents[2] / "crossfade/config/experiments/street.yaml"
+SHIPPED = Path(__file__).resolve().parents[2] / "crossfade/pipeline/config/experiments/street.yaml"
 
 
 def target(root, splits=("train",)) -> Domain:

@@ -6,7 +6,7 @@ import pytest
 import torch
 from helpers.toy_training import toy_method
 
-from crossfade.frozen.precision import FastestProducts, Precision
+from crossfade.models.frozen.precision import FastestProducts, Precision
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.trainer import Trainer
 
@@ -18,7 +18,7 @@ def test_the_switch_overrides_every_precision(precision, steps, monkeypatch):
     monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"avx2": True, "avx512_bf16": True})
     monkeypatch.setattr(torch.backends.cpu, "get_cpu_capability", lambda: "AVX512")
     monkeypatch.setattr(torch.backends.mkldnn, "is_available", lambda: True)
-    monkeypatch.setattr("crossfade.frozen.precision._multiplies_exactly", lambda bits: bits == 7)
+    monkeypatch.setattr("crossfade.models.frozen.precision._multiplies_exactly", lambda bits: bits == 7)
     trainer = Trainer(TrainingConfig(precision=precision), Runtime(device="cpu"))
     method = toy_method()
     assert trainer.precision(method)["steps"] == steps.replace(INT8, "fp32")  # nothing is frozen

@@ -5,7 +5,7 @@ import json
 import pytest
 from helpers import toy_training
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.pipeline import train as pipeline
 from crossfade.pipeline.unrecorded_results import remove_recorded
 from crossfade.pipeline.workspace import Workspace

@@ -4,7 +4,7 @@ import pytest
 import torch
 from helpers.toy_training import ToyNetwork
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.config import EncoderArguments
 from crossfade.models.frame.deeplab_v3plus import DeepLab, DeepLabConfig
 from crossfade.models.frame.encoders import Encoder

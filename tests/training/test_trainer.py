@@ -15,8 +15,8 @@ import torch
 from helpers import toy_training
 from helpers.toy_video import CLASSES, reader, video_on_disk
 
+from crossfade.core.errors import UserError
 from crossfade.data.sampler import StepSampler, _prepare_worker
-from crossfade.errors import UserError
 from crossfade.methods import build_method
 from crossfade.methods.base import StepOutput
 from crossfade.training import save_points

@@ -5,10 +5,10 @@ from typing import NamedTuple
 import torch
 from torch import Tensor
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE, Clip
 from crossfade.data.transforms.geometric import valid_inside
-from crossfade.errors import UserError
-from crossfade.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.field import OpticalFlow
 
 MIN_CLASS_SHARE = 0.002
 """The pixel share below which a class attracts fewer crops, so that a few mislabeled pixels attract hardly any."""

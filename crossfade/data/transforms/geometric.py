@@ -12,10 +12,10 @@ import torch.nn.functional as F
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 from torch import Tensor
 
+from crossfade.core.device import constant, may_be_any
 from crossfade.data.clip import IGNORE, Clip
-from crossfade.device import constant, may_be_any
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.warp import warp
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.warp import warp
 
 
 class GeometricConfig(BaseModel):

@@ -12,8 +12,8 @@ import torch
 from pydantic import BaseModel, ConfigDict, Field, NonNegativeFloat
 from torch import Tensor
 
+from crossfade.core.device import constant, may_be_any, widest_float, without_autocast
 from crossfade.data.clip import Clip
-from crossfade.device import constant, may_be_any, widest_float, without_autocast
 
 CAFFE_MEAN_RGB = (122.67891434, 116.66876762, 104.00698793)
 RGB_TO_YIQ = torch.tensor(

@@ -10,8 +10,8 @@ import torch
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 from torch import Tensor
 
+from crossfade.core.device import widest_float
 from crossfade.data.clip import Clip
-from crossfade.device import widest_float
 
 LEVELS = 256
 """Number of values of a channel."""

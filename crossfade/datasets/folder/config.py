@@ -6,10 +6,10 @@ from typing import Annotated, Literal
 
 from pydantic import Field, PositiveFloat, PositiveInt
 
-from crossfade.data.acquire import FolderConfig
+from crossfade.core.files import expanded
 from crossfade.data.label_space import OWN
+from crossfade.datasets.acquire import FolderConfig
 from crossfade.datasets.spec import input_paths as usual_paths
-from crossfade.io.files import expanded
 from crossfade.labels.assignment.annotated_pictures import inputs_beside
 from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES
 

@@ -9,13 +9,11 @@ from pathlib import Path
 
 import numpy as np
 
-from crossfade.data.folders import existing_folder, files_with_suffix, real_path
-from crossfade.data.images import image_size, read_image
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded
 from crossfade.data.labels_apart import APART, save_apart
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
 from crossfade.data.manifest_places import root_name
-from crossfade.data.video.folder import IMAGE_SUFFIXES, in_order
-from crossfade.data.video.reader import VIDEO_SUFFIXES, FolderFrames
 from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
 from crossfade.datasets.folder.labels import check_classes, id_table, read_labels
 from crossfade.datasets.folder.several import joined_files, joined_footage, parts_of
@@ -38,8 +36,6 @@ from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.labeled_frames import keep_labeled_frames
 from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES, describe_near, find_labels
 from crossfade.datasets.spec import DatasetSpec
-from crossfade.errors import UserError
-from crossfade.io.files import expanded
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.assignment.match import match_at
 from crossfade.labels.assignment.rounds import with_other_exports
@@ -50,8 +46,12 @@ from crossfade.labels.files.kinds import Sorted, label_pictures, sort_pictures
 from crossfade.labels.files.paths import Picture, describe, list_pictures, match
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label, Matches, counted, label_count, left_out, places, range_notes
-from crossfade.labels.pictures.array_formats import ARRAY_SUFFIXES, HDF5_SUFFIXES
 from crossfade.labels.subset import describe_folders, describe_scored_labels, describe_subset
+from crossfade.media.folders import existing_folder, files_with_suffix, real_path
+from crossfade.media.images import image_size, read_image
+from crossfade.media.pictures.array_formats import ARRAY_SUFFIXES, HDF5_SUFFIXES
+from crossfade.media.video.folder import IMAGE_SUFFIXES, in_order
+from crossfade.media.video.reader import VIDEO_SUFFIXES, FolderFrames
 
 TOO_DENSE = "scoring all labels would leave too few frames to adapt to; to score all, add footage without labels"
 ORACLE_APART = "`oracle` learns a part of these labels, so it is scored on the others, apart from the table"

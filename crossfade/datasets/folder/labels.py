@@ -5,14 +5,14 @@ from dataclasses import dataclass, field
 from os.path import commonpath
 from pathlib import Path
 
-from crossfade.data.images import image_size
+from crossfade.core.files import png_bytes, write_zip
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import UNLABELED
 from crossfade.datasets.folder.config import OwnFolderConfig
-from crossfade.io.files import png_bytes, write_zip
 from crossfade.labels.classes.id_table import IdTable, read_table
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label
+from crossfade.media.images import image_size
 
 __all__ = ["CONVERTED", "Labels", "check_classes", "id_table", "read_labels", "table_of"]
 

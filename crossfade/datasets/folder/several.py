@@ -6,16 +6,16 @@ from itertools import permutations
 from pathlib import Path
 from typing import Any
 
-from crossfade.data.folders import existing_folder
+from crossfade.core.errors import UserError
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.splits import Files
 from crossfade.datasets.footage.config import EarlierLabels, FootageConfig, FootageLabels
 from crossfade.datasets.footage.files import open_videos
-from crossfade.errors import UserError
 from crossfade.labels.batches import in_batch
 from crossfade.labels.classes.class_list import find_classes
 from crossfade.labels.files.paths import Picture
 from crossfade.labels.matches import Batch, Label, counted
+from crossfade.media.folders import existing_folder
 
 
 def keys_for(more_roots: Sequence[Path]) -> dict[str, Any]:

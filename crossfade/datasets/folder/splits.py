@@ -10,17 +10,17 @@ from pathlib import Path, PurePosixPath
 import cv2
 import numpy as np
 
-from crossfade.data.folders import listed_paths, read_lines
-from crossfade.data.images import read_image
-from crossfade.data.spacing import spread_evenly, spread_irregularly
-from crossfade.data.video.folder import IMAGE_SUFFIXES
+from crossfade.core.errors import UserError
+from crossfade.core.spacing import spread_evenly, spread_irregularly
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.labels import id_table
 from crossfade.datasets.footage.survey import THUMBNAIL
-from crossfade.errors import UserError
 from crossfade.labels.files.paths import Picture, describe, sort_out
 from crossfade.labels.matches import Label
 from crossfade.labels.subset import describe_scored_labels, sample_source
+from crossfade.media.folders import listed_paths, read_lines
+from crossfade.media.images import read_image
+from crossfade.media.video.folder import IMAGE_SUFFIXES
 
 SHARES: Mapping[str, float] = {"train": 0.8, "val": 0.2}
 """The default split fractions, for a folder that defines no splits."""

@@ -6,12 +6,12 @@ from typing import Literal, Self
 
 from pydantic import BaseModel, ConfigDict, Field, NonNegativeInt, model_validator
 
-from crossfade.data.video.moments import CLIP_RATE
-from crossfade.data.video.source import FrameSource
-from crossfade.data.video.tracks import file_of
-from crossfade.io.files import expanded
+from crossfade.core.files import expanded
 from crossfade.labels.assignment.annotated_pictures import inputs_beside
 from crossfade.labels.classes.id_table import is_file_table
+from crossfade.media.video.moments import CLIP_RATE
+from crossfade.media.video.source import FrameSource
+from crossfade.media.video.tracks import file_of
 
 
 class EarlierLabels(BaseModel):

@@ -7,16 +7,16 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from crossfade.data.folders import files_with_suffix, is_hidden, real_path
-from crossfade.data.images import HEIC_SUFFIXES
-from crossfade.data.video.addresses import is_address, shown
-from crossfade.data.video.contents import MASKS, Contents, named_views
-from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files
-from crossfade.data.video.reader import VIDEO_SUFFIXES, FrameSource, open_frames
-from crossfade.data.video.tracks import BAG_SUFFIXES, file_of, is_bag_folder, split_pattern, split_track, with_track
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded
 from crossfade.datasets.footage.config import FootageConfig, input_paths
-from crossfade.errors import UserError
-from crossfade.io.files import expanded
+from crossfade.media.folders import files_with_suffix, is_hidden, real_path
+from crossfade.media.images import HEIC_SUFFIXES
+from crossfade.media.video.addresses import is_address, shown
+from crossfade.media.video.contents import MASKS, Contents, named_views
+from crossfade.media.video.folder import IMAGE_SUFFIXES, frame_files
+from crossfade.media.video.reader import VIDEO_SUFFIXES, FrameSource, open_frames
+from crossfade.media.video.tracks import BAG_SUFFIXES, file_of, is_bag_folder, split_pattern, split_track, with_track
 
 
 def find_videos(patterns: Sequence[str]) -> list[Path]:

@@ -17,11 +17,12 @@ from typing import final
 import cv2
 import numpy as np
 
-from crossfade.data.images import is_photo
+from crossfade.core.errors import UserError
+from crossfade.core.files import jpeg_bytes, png_bytes, write_json, write_zip
+from crossfade.core.progress import ProgressBar
+from crossfade.core.spacing import evenly_spaced, spread_evenly
 from crossfade.data.labels_apart import APART, save_apart
 from crossfade.data.manifest import UNLABELED, Frame, Manifest, Video
-from crossfade.data.spacing import evenly_spaced, spread_evenly
-from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.footage.config import FootageConfig, input_paths
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.labels import (
@@ -41,13 +42,12 @@ from crossfade.datasets.footage.labels import (
 )
 from crossfade.datasets.footage.survey import Stretch, Survey, find_stretches, shot_starts, survey_video
 from crossfade.datasets.spec import DatasetSpec
-from crossfade.errors import UserError
-from crossfade.io.files import jpeg_bytes, png_bytes, write_json, write_zip
 from crossfade.labels.batches import joined
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Matches, counted
 from crossfade.labels.subset import describe_scored_labels
-from crossfade.progress import ProgressBar
+from crossfade.media.images import is_photo
+from crossfade.media.video.reader import FrameSource
 
 SELECTION = "selection.json"
 """File beside the manifest with sentences about what was read, kept and left out."""

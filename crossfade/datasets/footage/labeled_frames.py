@@ -7,15 +7,15 @@ from pathlib import Path
 import cv2
 import numpy as np
 
+from crossfade.core.errors import UserError
+from crossfade.core.progress import ProgressBar
 from crossfade.data.manifest import Manifest
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import shrink, write_clip
 from crossfade.datasets.footage.labels import match_footage, read_table
-from crossfade.errors import UserError
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.subset import describe_folders, describe_subset, sample_source
-from crossfade.progress import ProgressBar
 
 
 def keep_labeled_frames(config: FootageConfig, folder: Path, most: int | None) -> Manifest:

@@ -11,11 +11,10 @@ from pathlib import Path
 
 import numpy as np
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded
 from crossfade.data.label_space import LabelSpace
-from crossfade.data.video.reader import FolderFrames, FrameSource
 from crossfade.datasets.footage.config import EarlierLabels, FootageConfig, FootageLabels
-from crossfade.errors import UserError
-from crossfade.io.files import expanded
 from crossfade.labels.assignment.by_name import assign_by_name
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.assignment.match import match_at
@@ -26,6 +25,7 @@ from crossfade.labels.classes.id_table import IdTable, read_table
 from crossfade.labels.files.kinds import label_pictures
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Batch, Label, Matches, counted, label_count, left_out, short
+from crossfade.media.video.reader import FolderFrames, FrameSource
 
 __all__ = [
     "MAX_CLIP_FACTOR",

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 
-from crossfade.data.spacing import spread_evenly
-from crossfade.data.video.reader import FrameSource
+from crossfade.core.spacing import spread_evenly
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES
 from crossfade.datasets.footage.order import Order
+from crossfade.media.video.reader import FrameSource
 
 THUMBNAIL = (64, 36)
 """Width and height at which frames are compared, pixels."""

@@ -1,1 +1,1 @@
-"""The scenes of `crossfade.renderer` as a data set (`dataset`), and as the extra source of a teacher (`towns`)."""
+"""The renderer's scenes as a data set (`dataset`), and as the extra source of a teacher (`towns`)."""

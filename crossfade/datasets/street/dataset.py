@@ -13,15 +13,15 @@ from typing import Any, Literal
 import cv2
 from pydantic import BaseModel, ConfigDict, Field, PositiveInt
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import png_bytes, write_zip
+from crossfade.core.progress import ProgressBar
+from crossfade.core.versions import RENDERER
+from crossfade.core.workers import in_processes
 from crossfade.data.manifest import Frame, Manifest, Video
+from crossfade.datasets.renderer.render import render_video
 from crossfade.datasets.spec import DatasetSpec
-from crossfade.errors import UserError
-from crossfade.io.files import png_bytes, write_zip
-from crossfade.io.workers import in_processes
-from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
-from crossfade.progress import ProgressBar
-from crossfade.renderer.render import render_video
-from crossfade.versions import RENDERER
+from crossfade.media.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
 
 LABELS = "cityscapes19"
 """The label mapping of rendered labels."""

@@ -8,9 +8,9 @@ from crossfade.data.dataset import Domain
 from crossfade.data.extra_source import ExtraSource
 from crossfade.data.label_space import OWN, LabelSpace, load_label_space, plain
 from crossfade.data.rest import rest_class
+from crossfade.datasets.renderer.class_ids import ROAD as ROAD
 from crossfade.datasets.street.dataset import LABELS, SplitConfig, StreetConfig, prepare
 from crossfade.labels.classes.synonyms import with_synonyms
-from crossfade.renderer.class_ids import ROAD as ROAD
 
 SIZE = (384, 512)
 """Height and width at which the streets are rendered."""

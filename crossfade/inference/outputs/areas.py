@@ -9,11 +9,11 @@ from typing import TextIO, final
 
 import numpy as np
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.core.files import writing
+from crossfade.core.outputs import check_file
 from crossfade.inference.outputs.base import Output, Segmented, Video, Write, open_lines
 from crossfade.inference.outputs.masks import ids_by_name
-from crossfade.io.files import writing
-from crossfade.io.outputs import check_file
 from crossfade.models.checkpoint_io import Model
 
 _FORMULA = re.compile(r"(?:^|(?<=[;\t\r\n]))(?=[=+\-@\t\r])")

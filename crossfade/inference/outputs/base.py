@@ -9,11 +9,11 @@ from typing import ClassVar, NamedTuple, TextIO
 
 import numpy as np
 
-from crossfade.data.video.live import LiveVideo
+from crossfade.core.files import part_of, writing
+from crossfade.core.outputs import check_folder, new_folder
 from crossfade.inference.inputs import InputFrames
 from crossfade.inference.stream import Prediction
-from crossfade.io.files import part_of, writing
-from crossfade.io.outputs import check_folder, new_folder
+from crossfade.media.video.live import LiveVideo
 
 Video = InputFrames | LiveVideo | Iterable[np.ndarray]
 

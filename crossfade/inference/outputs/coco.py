@@ -9,12 +9,12 @@ from typing import Any, TextIO, final
 
 import numpy as np
 
+from crossfade.core.files import jpeg_bytes
 from crossfade.data.rest import rest_class
-from crossfade.data.video.own_outputs import OUTPUT_MARK
 from crossfade.inference.outputs.base import Output, Segmented, Video, Write, open_lines, put
 from crossfade.inference.outputs.masks import ids_by_name
 from crossfade.inference.outputs.polygons import Region, regions_of
-from crossfade.io.files import jpeg_bytes
+from crossfade.media.video.own_outputs import OUTPUT_MARK
 from crossfade.models.checkpoint_io import Model
 
 IMAGES = "images"

@@ -14,15 +14,15 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple, final
 
-from crossfade.data.folders import real_path
-from crossfade.data.video.tracks import file_of
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_note, sha256, sync, temporary_folder, write_json, writing
+from crossfade.core.lease import lease
+from crossfade.core.outputs import check_file, check_folder, publish
 from crossfade.inference.inputs import Input, InputFrames
 from crossfade.inference.outputs.base import Output, Write, open_lines
-from crossfade.io.files import read_note, sha256, sync, temporary_folder, write_json, writing
-from crossfade.io.lease import lease
-from crossfade.io.outputs import check_file, check_folder, publish
 from crossfade.labels.matches import short
+from crossfade.media.folders import real_path
+from crossfade.media.video.tracks import file_of
 
 RECORDS = ".predicted"
 LINES = ".lines"

@@ -7,10 +7,10 @@ from typing import final
 import numpy as np
 from PIL import Image, ImageDraw
 
-from crossfade.data.fonts import drawn_name, font_for
 from crossfade.data.rest import rest_class
+from crossfade.data.visualization import BACKGROUND, INK
+from crossfade.media.fonts import drawn_name, font_for
 from crossfade.models.checkpoint_io import Model
-from crossfade.visualization import BACKGROUND, INK
 
 MIN_SIDE = 160
 """A picture with a shorter side has no room for a legend."""

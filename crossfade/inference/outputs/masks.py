@@ -9,9 +9,9 @@ from typing import TextIO, final
 
 import numpy as np
 
+from crossfade.core.files import png_bytes, write_json
 from crossfade.inference.inputs import InputFrames
 from crossfade.inference.outputs.base import Output, Video, Write, put
-from crossfade.io.files import png_bytes, write_json
 from crossfade.models.checkpoint_io import Model
 
 CLASSES = "classes.json"

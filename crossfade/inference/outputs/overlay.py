@@ -7,20 +7,20 @@ from typing import TextIO, final
 
 import numpy as np
 
-from crossfade import visualization
-from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
-from crossfade.data.video.live_writer import LiveFileWriter, StreamWriter
-from crossfade.data.video.own_outputs import OUTPUT_MARK, OVERLAY_COMMENT
-from crossfade.data.video.reader import DEFAULT_FRAME_RATE
-from crossfade.data.video.sizes import letterboxed, usual_size
-from crossfade.data.video.tracks import name_of
-from crossfade.data.video.writer import BROWSER_CODEC, FAST_CODEC, LOWEST_RATE, VideoWriter
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.core.files import atomic_path, jpeg_bytes, png_bytes
+from crossfade.core.outputs import check_file
+from crossfade.data import visualization
 from crossfade.inference.inputs import InputFrames
 from crossfade.inference.outputs.base import Output, Segmented, Video, Write, put
 from crossfade.inference.outputs.legend import Legend
-from crossfade.io.files import atomic_path, jpeg_bytes, png_bytes
-from crossfade.io.outputs import check_file
+from crossfade.media.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
+from crossfade.media.video.live_writer import LiveFileWriter, StreamWriter
+from crossfade.media.video.own_outputs import OUTPUT_MARK, OVERLAY_COMMENT
+from crossfade.media.video.reader import DEFAULT_FRAME_RATE
+from crossfade.media.video.sizes import letterboxed, usual_size
+from crossfade.media.video.tracks import name_of
+from crossfade.media.video.writer import BROWSER_CODEC, FAST_CODEC, LOWEST_RATE, VideoWriter
 from crossfade.models.checkpoint_io import Model
 
 FOLDER_RATE = 12.0

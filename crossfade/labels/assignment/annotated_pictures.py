@@ -8,14 +8,14 @@ from pathlib import Path
 
 from PIL import Image
 
-from crossfade.data.folders import files_with_suffix
-from crossfade.data.video.folder import IMAGE_SUFFIXES
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.labels.exports import AnnotatedImage
 from crossfade.labels.exports.annotations import ROBOFLOW_ENDING
 from crossfade.labels.exports.tree import PictureFile
 from crossfade.labels.files.paths import Picture, describe, list_pictures, match
-from crossfade.labels.pictures.content import is_jpeg
+from crossfade.media.folders import files_with_suffix
+from crossfade.media.pictures.content import is_jpeg
+from crossfade.media.video.folder import IMAGE_SUFFIXES
 
 _IS_FOLDER_OF_PICTURES = re.compile("(?:jpeg)?images?|imgs?", re.IGNORECASE).fullmatch
 

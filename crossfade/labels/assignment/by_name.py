@@ -13,12 +13,12 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from pathlib import Path, PurePosixPath
 
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import plain
-from crossfade.data.video.tracks import name_of
-from crossfade.errors import UserError
 from crossfade.labels.assignment.frames import Place
 from crossfade.labels.files.paths import Picture, describe, match
-from crossfade.labels.pictures.names import is_label_ending
+from crossfade.media.pictures.names import is_label_ending
+from crossfade.media.video.tracks import name_of
 
 _NUMBER = re.compile(r"(?:(?:frame|image|img|label|mask)s?[_\-. ]?)?(\d+)", re.IGNORECASE)
 """Matches a file name that has a frame number but no video name, such as "frame_000012"."""

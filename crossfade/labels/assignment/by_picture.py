@@ -10,12 +10,12 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from crossfade.data.folders import real_path
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.assignment.picture_search import Sighting, compare_suggested, search
 from crossfade.labels.exports.tree import PictureFile
 from crossfade.labels.files.paths import Picture
-from crossfade.labels.pictures.content import content_of
+from crossfade.media.folders import real_path
+from crossfade.media.pictures.content import content_of
 
 
 @dataclass(frozen=True)

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import numpy as np
 
-from crossfade.data.images import read_image
-from crossfade.data.spacing import spread_evenly
-from crossfade.data.video.reader import FrameSource
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.core.spacing import spread_evenly
+from crossfade.media.images import read_image
+from crossfade.media.video.reader import FrameSource
 
 Place = tuple[int, int]
 """A frame, as (index of its video or its folder of photos, index of the frame in it)."""

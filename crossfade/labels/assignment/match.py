@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.labels.assignment.annotated_pictures import is_image, pictures_of_export, pictures_of_images
 from crossfade.labels.assignment.by_picture import Placed, place_by_pictures
 from crossfade.labels.assignment.frames import Frames, Place

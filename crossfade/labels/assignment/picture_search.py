@@ -10,13 +10,13 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
-from crossfade.data.images import image_orientation
-from crossfade.data.orientation import UPRIGHT, upright
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.core.progress import ProgressBar
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.exports.tree import PictureFile
-from crossfade.labels.pictures.likeness import Likeness, Resizing, Size, Thumbnails, compare, have_same_proportions
-from crossfade.progress import ProgressBar
+from crossfade.media.images import image_orientation
+from crossfade.media.orientation import UPRIGHT, upright
+from crossfade.media.pictures.likeness import Likeness, Resizing, Size, Thumbnails, compare, have_same_proportions
 
 MAX_SIZES = 3
 """The number of sizes of frames, and of pictures, for which a search also finds padded and cropped copies."""

@@ -3,11 +3,11 @@
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from crossfade.data.folders import is_hidden
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.labels.batches import in_batch
 from crossfade.labels.exports import EXPORTS
 from crossfade.labels.matches import Batch, Key, Matches, short
+from crossfade.media.folders import is_hidden
 
 MAX_ROUNDS = 30
 """More files of one type in a folder describe a picture each, as Cityscapes' polygons do."""

@@ -5,15 +5,15 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
+from crossfade.core.errors import UserError
+from crossfade.core.spacing import spread_evenly
 from crossfade.data.label_space import plain
-from crossfade.data.spacing import spread_evenly
-from crossfade.data.video.reader import FrameSource
-from crossfade.data.video.tracks import file_of, name_of
-from crossfade.errors import UserError
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.exports import AnnotatedImage, Annotations
 from crossfade.labels.masks.exif_rotation import border_contrast
-from crossfade.labels.pictures.likeness import have_same_proportions
+from crossfade.media.pictures.likeness import have_same_proportions
+from crossfade.media.video.reader import FrameSource
+from crossfade.media.video.tracks import file_of, name_of
 
 SAMPLED_LABELS = 8
 MIN_BORDER_CONTRAST = 1.2

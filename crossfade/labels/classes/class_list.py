@@ -15,7 +15,10 @@ import numpy as np
 import yaml
 from pydantic import BaseModel, ConfigDict, Field, field_validator, model_validator
 
-from crossfade.data.folders import is_hidden
+from crossfade.core.errors import UserError, unknown_name
+from crossfade.core.files import expanded, read_json
+from crossfade.core.text import read_text
+from crossfade.core.validation import validated
 from crossfade.data.label_space import (
     IGNORE,
     OWN,
@@ -26,16 +29,13 @@ from crossfade.data.label_space import (
     plain,
     usual_colors,
 )
-from crossfade.errors import UserError, unknown_name
-from crossfade.io.files import expanded, read_json
-from crossfade.io.text import read_text
 from crossfade.labels.classes.formats.frame_tables import first_frame_table, with_other_frames
 from crossfade.labels.classes.formats.structured import KEYS, from_structure
 from crossfade.labels.classes.formats.table import Entry
 from crossfade.labels.classes.formats.text import from_text
 from crossfade.labels.classes.formats.typed import from_typed, several
 from crossfade.labels.files.paths import describe
-from crossfade.validation import validated
+from crossfade.media.folders import is_hidden
 
 CLASS_LIST_SUFFIXES = (".json", ".csv", ".txt", ".yaml", ".yml", ".names")
 """Suffixes of files that may hold a list of classes."""

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import numpy as np
 
-from crossfade.data.images import Palette
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded
 from crossfade.data.label_space import IGNORE, OWN, label_space_names, load_label_space, plain, published_table
-from crossfade.errors import UserError
-from crossfade.io.files import expanded
 from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES, ClassList, find_classes, read_classes
-from crossfade.labels.pictures.array_formats import is_array
+from crossfade.media.images import Palette
+from crossfade.media.pictures.array_formats import is_array
 
 
 @dataclass(frozen=True)

@@ -7,15 +7,15 @@ from typing import NamedTuple
 
 import numpy as np
 
+from crossfade.core.errors import UserError
+from crossfade.core.validation import validated
 from crossfade.data.label_space import NO_CLASS, plain
 from crossfade.data.rest import BACKGROUND, is_background, rest_name
-from crossfade.errors import UserError
 from crossfade.labels.classes.class_list import ClassList, OwnClass, check_count, find_classes, list_in, read_classes
 from crossfade.labels.exports import EXPORTS, Annotations, read_annotations
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import short
 from crossfade.labels.overview import MAX_UNANNOTATED_SHARE, Example, read_examples, share_without_class
-from crossfade.validation import validated
 
 
 class SourceClasses(NamedTuple):

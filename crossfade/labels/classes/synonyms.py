@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 from typing import Any
 
+from crossfade.core.validation import validated
 from crossfade.data.label_space import IGNORE, VOID, label_space_names, load_label_space, plain
 from crossfade.data.rest import rest_class
 from crossfade.labels.classes.class_list import ClassList
-from crossfade.validation import validated
 
 COARSE_CLASSES = {
     "drivablearea": ("road",),

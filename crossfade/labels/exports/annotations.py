@@ -11,17 +11,17 @@ from typing import NamedTuple, final
 import numpy as np
 from numpy.typing import NDArray
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_json, write_png
+from crossfade.core.spacing import spread_evenly
+from crossfade.core.validation import validated
 from crossfade.data.label_space import IGNORE, plain
 from crossfade.data.rest import BACKGROUND, is_background, rest_name
-from crossfade.data.spacing import spread_evenly
-from crossfade.errors import UserError
-from crossfade.io.files import write_json, write_png
 from crossfade.labels.classes.class_list import ClassList
 from crossfade.labels.exports.corrections import Drawing, Prediction, draw_corrected
 from crossfade.labels.exports.shapes import Region, Size
 from crossfade.labels.exports.tree import PictureFile, Tree, understanding, without_suffix
 from crossfade.labels.exports.unlabeled import ignore_rough, paints_background
-from crossfade.validation import validated
 
 MAX_IMAGE_PIXELS = 1 << 28
 """Largest number of pixels of an image."""

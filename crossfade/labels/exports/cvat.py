@@ -8,8 +8,8 @@ from xml.etree.ElementTree import Element, SubElement
 import numpy as np
 from numpy.typing import NDArray
 
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import plain
-from crossfade.errors import UserError
 from crossfade.labels.exports.annotations import MAX_IMAGE_PIXELS, Annotations, Collector, parse_color, stated_size
 from crossfade.labels.exports.corrections import Prediction
 from crossfade.labels.exports.cvat_videos import FRAME, Video, videos_of

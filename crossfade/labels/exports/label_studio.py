@@ -11,7 +11,7 @@ from xml.etree.ElementTree import Element, SubElement
 import numpy as np
 from numpy.typing import NDArray
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.labels.exports import brush
 from crossfade.labels.exports.annotations import Annotations, Collector, stated_size
 from crossfade.labels.exports.corrections import Prediction

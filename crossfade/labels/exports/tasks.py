@@ -7,8 +7,8 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
+from crossfade.core.files import atomic_path, jpeg_bytes, write_json
 from crossfade.data.label_space import LabelSpace
-from crossfade.io.files import atomic_path, jpeg_bytes, write_json
 from crossfade.labels.exports import cvat, label_studio
 
 IMAGES, CVAT, LABEL_STUDIO = "images", "cvat", "label-studio"

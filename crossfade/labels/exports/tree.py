@@ -14,10 +14,10 @@ from xml.etree.ElementTree import ParseError
 
 from yaml import YAMLError
 
-from crossfade.data.folders import files_with_suffix, is_hidden
-from crossfade.errors import UserError, first_line
-from crossfade.io.files import DAMAGED_ZIP
-from crossfade.io.text import decoded
+from crossfade.core.errors import UserError, first_line
+from crossfade.core.files import DAMAGED_ZIP
+from crossfade.core.text import decoded
+from crossfade.media.folders import files_with_suffix, is_hidden
 
 PICTURES = (".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".webp")
 SAMPLED_FILES = 20

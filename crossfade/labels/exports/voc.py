@@ -12,9 +12,9 @@ import numpy as np
 from numpy.typing import NDArray
 from PIL import Image
 
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import IGNORE, plain
 from crossfade.data.rest import BACKGROUND
-from crossfade.errors import UserError
 from crossfade.labels.exports.annotations import Annotations, Collector, Color
 from crossfade.labels.exports.shapes import Patch, Region, Size
 from crossfade.labels.exports.tree import Tree, understanding

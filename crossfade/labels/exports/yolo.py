@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 import yaml
 
-from crossfade.errors import UserError
-from crossfade.io.text import read_text
+from crossfade.core.errors import UserError
+from crossfade.core.text import read_text
 from crossfade.labels.classes.formats.text import from_text
 from crossfade.labels.exports.annotations import SMALLER_ON_TOP, Annotations, Collector
 from crossfade.labels.exports.label_studio import original_names

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.labels.files.paths import Picture, describe
-from crossfade.labels.pictures.array_formats import layer_kinds
+from crossfade.media.pictures.array_formats import layer_kinds
 
 
 @dataclass(frozen=True)

@@ -5,8 +5,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from crossfade.labels.files.paths import Picture
-from crossfade.labels.pictures.content import Content
-from crossfade.labels.pictures.pass_names import group_series, names_pass, pair_passes
+from crossfade.media.pictures.content import Content
+from crossfade.media.pictures.pass_names import group_series, names_pass, pair_passes
 
 
 @dataclass(frozen=True)

@@ -14,9 +14,9 @@ from fnmatch import fnmatch
 from functools import cache
 from pathlib import Path, PurePosixPath
 
-from crossfade.data.folders import is_hidden, real_path
-from crossfade.errors import UserError
-from crossfade.labels.pictures.names import LABEL, OTHER, WORD, with_short_passes
+from crossfade.core.errors import UserError
+from crossfade.media.folders import is_hidden, real_path
+from crossfade.media.pictures.names import LABEL, OTHER, WORD, with_short_passes
 
 _SPLIT = re.compile(rf"(train|val|test)(?:ing|id|idation)?(?:20\d\d)?(?:[_\-. ]*({WORD}))?", re.IGNORECASE)
 """The name of a folder that holds a split, or the images or labels of one."""

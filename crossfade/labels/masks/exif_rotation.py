@@ -5,7 +5,7 @@ from collections.abc import Iterable
 import cv2
 import numpy as np
 
-from crossfade.data.orientation import upright
+from crossfade.media.orientation import upright
 
 COMPARISON_SIDE = 256
 """Length in pixels of the longer side at which labels and photos are compared."""

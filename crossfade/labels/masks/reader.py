@@ -8,12 +8,10 @@ from typing import final
 
 import numpy as np
 
-from crossfade.data.images import image_orientation, image_size, read_image
+from crossfade.core.errors import UserError
+from crossfade.core.spacing import spread_evenly, spread_irregularly
 from crossfade.data.label_space import IGNORE, NEAR_COLOR, NO_CLASS, UNPAINTED, plain
-from crossfade.data.orientation import UPRIGHT, is_sideways, upright
 from crossfade.data.rest import BACKGROUND
-from crossfade.data.spacing import spread_evenly, spread_irregularly
-from crossfade.errors import UserError
 from crossfade.labels.batches import by_batch
 from crossfade.labels.classes.formats.frame_tables import FrameTables
 from crossfade.labels.classes.id_table import IdTable, read_table
@@ -22,6 +20,8 @@ from crossfade.labels.masks.exif_rotation import follow_stored_pixels
 from crossfade.labels.masks.resized_copies import Fitter, annotated_size, is_of_copy
 from crossfade.labels.masks.stored_values import ONE_CHANNEL, read_header, read_ids, read_pixels, read_values
 from crossfade.labels.matches import Batch, Label, counted, short
+from crossfade.media.images import image_orientation, image_size, read_image
+from crossfade.media.orientation import UPRIGHT, is_sideways, upright
 
 SAMPLED_LABELS = 20
 """Number of label images that are sampled to detect how all labels are encoded."""

@@ -5,10 +5,10 @@ from typing import final
 import cv2
 import numpy as np
 
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import IGNORE
-from crossfade.errors import UserError
 from crossfade.labels.matches import Label
-from crossfade.labels.pictures.likeness import Resizing, Size, have_same_proportions, middle
+from crossfade.media.pictures.likeness import Resizing, Size, have_same_proportions, middle
 
 
 @final

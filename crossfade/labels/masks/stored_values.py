@@ -5,10 +5,10 @@ from pathlib import Path
 import numpy as np
 from PIL import Image
 
-from crossfade.data.images import read_label, read_stored
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import IGNORE
-from crossfade.errors import UserError
-from crossfade.labels.pictures.array_formats import is_array, read_label_array
+from crossfade.media.images import read_label, read_stored
+from crossfade.media.pictures.array_formats import is_array, read_label_array
 
 ONE_CHANNEL = ("1", "L", "P", "I", "I;16", "I;16B", "F")
 """Pillow's modes of images that hold one value in each pixel."""

@@ -14,6 +14,7 @@ from typing import Literal, Self, final
 from pydantic import Field, PositiveInt, model_validator
 from torch import nn
 
+from crossfade.core.validation import Section
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.methods.components.forward import needs_of, run
 from crossfade.models.batch_norm import (
@@ -27,7 +28,6 @@ from crossfade.models.batch_norm import (
     train_only,
 )
 from crossfade.models.video_network import VideoNetwork
-from crossfade.validation import Section
 
 SOURCE_SHARE = 0.5
 """The default weight of the source statistics in blended statistics."""

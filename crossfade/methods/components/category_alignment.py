@@ -8,8 +8,13 @@ import torch.nn.functional as F
 from pydantic import NonNegativeFloat
 from torch import Tensor
 
+from crossfade.core.validation import Section
 from crossfade.data.clip import IGNORE, Clip
-from crossfade.losses.alignment import (
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.warp import warp
+from crossfade.methods.components.forward import check_features, frame_before, fuse
+from crossfade.models.frame.base import FrameOutput, best_classes, resized_labels
+from crossfade.models.losses.alignment import (
     attraction_separation,
     certainty,
     class_centroids,
@@ -17,12 +22,7 @@ from crossfade.losses.alignment import (
     mmd,
     span_weights,
 )
-from crossfade.methods.components.forward import check_features, frame_before, fuse
-from crossfade.models.frame.base import FrameOutput, best_classes, resized_labels
 from crossfade.models.video_network import VideoNetwork, VideoOutput
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.warp import warp
-from crossfade.validation import Section
 
 SEPARATION_WEIGHT = 0.5
 """For the kind "prototype": the weight of the separation term relative to the attraction term."""

@@ -15,12 +15,12 @@ import torch.distributed
 from pydantic import Field, PositiveInt
 from torch import Tensor
 
+from crossfade.core.validation import Section
 from crossfade.data.clip import Clip
 from crossfade.methods.components.class_counts import class_counts
 from crossfade.methods.components.forward import run
 from crossfade.models.frame.base import best_classes
 from crossfade.models.video_network import VideoNetwork
-from crossfade.validation import Section
 
 START_BATCHES = 30
 """Batches of target frames on which the source model's class shares are measured."""

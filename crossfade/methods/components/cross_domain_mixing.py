@@ -15,9 +15,11 @@ import torch.nn.functional as F
 from pydantic import Field, NonNegativeInt, PositiveInt
 from torch import Tensor
 
+from crossfade.core.device import constant
+from crossfade.core.errors import UserError
+from crossfade.core.validation import Section
 from crossfade.data.clip import IGNORE, Clip
-from crossfade.device import constant
-from crossfade.errors import UserError
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods.components.class_counts import class_counts
 from crossfade.methods.components.mixing import (
     Layer,
@@ -34,8 +36,6 @@ from crossfade.methods.components.pseudo_labels import ClipLabels
 from crossfade.models.frame.base import Edits
 from crossfade.models.temporal.base import TemporalModule
 from crossfade.models.temporal.score_fusion import ScoreFusion
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.validation import Section
 
 RARE_BELOW = 0.02
 """Classes with a smaller share of the source's labeled pixels are rare, unless an option lists the rare ones."""

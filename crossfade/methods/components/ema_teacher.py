@@ -9,7 +9,7 @@ from pydantic import Field, model_validator
 from torch import Tensor, nn
 from torch.optim.swa_utils import get_ema_multi_avg_fn
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.methods.components.batch_norm_policy import BatchNormPolicy
 from crossfade.methods.components.forward import OpticalFlowTable, run
 from crossfade.models.batch_norm import copy_statistics

@@ -6,16 +6,16 @@ from dataclasses import dataclass, replace
 import torch
 from torch import Tensor
 
+from crossfade.core.errors import error_context
 from crossfade.data.clip import Clip, ClipNeeds
-from crossfade.errors import error_context
-from crossfade.losses.cross_entropy import Denominator, cross_entropy
-from crossfade.losses.dice import dice_loss
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.batch_norm import batch_norms
 from crossfade.models.frame.base import Edits, FrameOutput, resized_labels, upsample
 from crossfade.models.frame.detailed_vit import reduced, shrink_of
+from crossfade.models.losses.cross_entropy import Denominator, cross_entropy
+from crossfade.models.losses.dice import dice_loss
 from crossfade.models.temporal.base import Reading, Slot
 from crossfade.models.video_network import VideoNetwork, VideoOutput
-from crossfade.optical_flow.field import OpticalFlow
 
 OpticalFlowTable = dict[tuple[int, int], OpticalFlow]
 """Optical flow from the frame at position i to the one at position j of a clip, by (i, j)."""

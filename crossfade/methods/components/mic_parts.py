@@ -16,15 +16,15 @@ import torch.nn.functional as F
 from pydantic import Field, PositiveFloat
 from torch import Tensor, nn
 
+from crossfade.core.device import constant
+from crossfade.core.errors import UserError
+from crossfade.core.validation import Section
 from crossfade.data.transforms.photometric import PhotometricConfig
-from crossfade.device import constant
-from crossfade.errors import UserError
 from crossfade.methods.components.ema_teacher import frozen_copy
 from crossfade.methods.components.forward import check_features
 from crossfade.methods.components.mixing import class_ids
 from crossfade.models.frame.base import FrameModel, FrameOutput
 from crossfade.models.video_network import VideoNetwork
-from crossfade.validation import Section
 
 HIDDEN_RGB = (0.485, 0.456, 0.406)
 """The color of masked pixels: ImageNet's mean, which networks normalize to 0, as published."""

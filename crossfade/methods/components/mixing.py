@@ -10,10 +10,10 @@ from dataclasses import dataclass
 import torch
 from torch import Tensor
 
+from crossfade.core.errors import unknown_name
 from crossfade.data.clip import IGNORE, Clip
-from crossfade.errors import unknown_name
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.warp import warp
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.warp import warp
 
 
 def class_ids(names: Sequence[str], class_names: Sequence[str], key: str) -> list[int]:

@@ -4,7 +4,7 @@ The labeler predicts the newest frame (`own`) and the previous frame, whose pred
 (`warped`, as in TPS and STCL). The other ways to combine the two follow the UnifiedVideoDA study (arXiv 2402.00868):
 keep pixels where they agree (UDA-VSS, MOM), optionally also confident pixels or rare classes, or take the more
 confident one (DA-VSN). The study's upper bound needs ground truth, so it is in
-`crossfade.metrics.pseudo_label_quality`, which training code must not import.
+`crossfade.evaluation.metrics.pseudo_label_quality`, which training code must not import.
 """
 
 from dataclasses import dataclass, replace
@@ -14,15 +14,15 @@ import torch
 from pydantic import Field
 from torch import Tensor, nn
 
+from crossfade.core.device import widest_float
+from crossfade.core.validation import Section
 from crossfade.data.clip import IGNORE, Clip
-from crossfade.device import widest_float
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.warp import warp
 from crossfade.methods.components.class_counts import class_counts, class_sums
 from crossfade.methods.components.forward import reading_at, run_frames
 from crossfade.models.frame.base import best_classes
 from crossfade.models.video_network import VideoNetwork
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.warp import warp
-from crossfade.validation import Section
 
 Weighting = Literal["share", "batch_share", "threshold", "none"]
 OverOpticalFlow = Literal["now", "warped", "agreement", "agreement_or_sure", "agreement_or_rare", "max_confidence"]

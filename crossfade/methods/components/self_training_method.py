@@ -15,13 +15,13 @@ import torch
 from pydantic import Field, NonNegativeFloat, model_validator
 from torch import Tensor
 
+from crossfade.core.device import constant
 from crossfade.data.clip import IGNORE, Clip
 from crossfade.data.dataset import Clips
 from crossfade.data.transforms.geometric import GeometricConfig, geometric, randomly_placed
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric, photometric_frames
 from crossfade.data.transforms.target_style import TargetStyleConfig, with_target_style
-from crossfade.device import constant
-from crossfade.losses.cross_entropy import balanced_weights
+from crossfade.data.visualization import mixed_figure
 from crossfade.methods.base import Method, MethodConfig, PseudoLabelRecord, StepOutput
 from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy
 from crossfade.methods.components.collapse_monitor import CollapseMonitor, GuardConfig
@@ -45,8 +45,8 @@ from crossfade.methods.components.pseudo_labels import (
     WeightingConfig,
     pseudo_labels,
 )
+from crossfade.models.losses.cross_entropy import balanced_weights
 from crossfade.models.video_network import VideoNetwork, VideoOutput
-from crossfade.visualization import mixed_figure
 
 MIN_CLASS_FREQUENCY = 1e-3
 """The class frequency below which a separate teacher's labels are not upweighted further; many of them are errors."""

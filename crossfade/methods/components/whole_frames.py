@@ -15,14 +15,14 @@ from typing import NamedTuple, final
 import torch
 from torch import Tensor
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import draw_windows
-from crossfade.errors import UserError
-from crossfade.frozen.features import FeatureCache
-from crossfade.frozen.patches import Patches
-from crossfade.frozen.precision import Precision
 from crossfade.models.frame.base import resized_labels, upsample
 from crossfade.models.frame.detailed_vit import find_detailed, reduced
+from crossfade.models.frozen.features import FeatureCache
+from crossfade.models.frozen.patches import Patches
+from crossfade.models.frozen.precision import Precision
 from crossfade.models.video_network import VideoNetwork
 
 PATCHES = 384

@@ -4,12 +4,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from crossfade.errors import UserError, unknown_name
+from crossfade.core.errors import UserError, unknown_name
+from crossfade.core.registry import load_classes
+from crossfade.core.validation import validated
 from crossfade.models.config import ComponentConfig
 from crossfade.models.frame.base import FrameModel
 from crossfade.models.frame.encoder_weights import origin_of_weights
-from crossfade.registry import load_classes
-from crossfade.validation import validated
 
 _CLASSES = {
     "deeplab": "deeplab_v3plus.DeepLab",

@@ -13,7 +13,7 @@ from typing import ClassVar, Literal, final
 import torch
 from torch import Tensor, nn
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.config import Arguments, PositiveInts
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput, check_edits, without_middle
 from crossfade.models.frame.encoders import create_body, encoder_groups

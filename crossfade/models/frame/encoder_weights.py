@@ -11,7 +11,7 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-from crossfade.errors import DownloadError, UserError
+from crossfade.core.errors import DownloadError, UserError
 from crossfade.models.hub import cached_files, download_files, failure_of
 from crossfade.models.weight_files import read_state, weights_hash
 

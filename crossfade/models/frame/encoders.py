@@ -15,7 +15,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn.utils import parametrize
 
-from crossfade.errors import DownloadError, UserError, first_line
+from crossfade.core.errors import DownloadError, UserError, first_line
 from crossfade.models.config import EncoderArguments
 from crossfade.models.frame.base import Edits, FrameModel, check_edits
 from crossfade.models.frame.encoder_weights import (

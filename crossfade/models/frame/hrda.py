@@ -14,7 +14,7 @@ import torch.nn.functional as F
 from pydantic import PositiveInt
 from torch import Tensor, nn
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.config import Arguments
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput, check_edits, upsample, without_middle
 

@@ -6,7 +6,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 
 
 def conv_bn_relu(inputs: int, outputs: int, size: int = 1, eps: float = 1e-5, dilation: int = 1) -> nn.Sequential:

@@ -6,8 +6,8 @@ import torch
 from pydantic import PositiveInt
 from torch import Tensor, nn
 
+from crossfade.core.validation import Section
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput
-from crossfade.validation import Section
 
 
 class ClassMerging(Section):

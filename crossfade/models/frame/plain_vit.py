@@ -10,7 +10,7 @@ from typing import Any, final
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.frame.base import upsample
 from crossfade.models.frame.load_timm import load_timm
 

@@ -11,7 +11,7 @@ import torch
 from pydantic import PositiveInt
 from torch import Tensor, nn
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.config import Arguments, AsTuple
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput, check_edits, upsample
 from crossfade.models.frame.encoders import encoder_groups

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from crossfade.io.files import expanded
+from crossfade.core.files import expanded
 from crossfade.models.third_party import is_own, own_model_folder
 
 FOLDER = Path(__file__).parent

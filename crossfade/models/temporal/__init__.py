@@ -2,12 +2,12 @@
 
 from typing import Any
 
-from crossfade.errors import UserError, unknown_name
+from crossfade.core.errors import UserError, unknown_name
+from crossfade.core.registry import load_classes
+from crossfade.core.validation import validated
 from crossfade.models.config import Arguments, ComponentConfig
 from crossfade.models.frame.base import FrameModel
 from crossfade.models.temporal.base import TemporalModule
-from crossfade.registry import load_classes
-from crossfade.validation import validated
 
 _CLASSES = {
     "none": "base.NoMemory",

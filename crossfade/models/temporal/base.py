@@ -7,10 +7,10 @@ from typing import ClassVar, NamedTuple, final
 
 from torch import Tensor, nn
 
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.config import Arguments
 from crossfade.models.frame.base import FrameModel, FrameOutput
 from crossfade.models.temporal.schedule import Schedule, SlidingMemory
-from crossfade.optical_flow.field import OpticalFlow
 
 Slot = dict[str, Tensor]
 """The stored state of one frame: named tensors that only the module that made them interprets."""

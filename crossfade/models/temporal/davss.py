@@ -7,13 +7,13 @@ import torch.nn.functional as F
 from pydantic import Field, PositiveInt
 from torch import Tensor, nn
 
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.warp import warp
 from crossfade.models.config import Arguments, Factor
 from crossfade.models.frame.base import FrameModel, FrameOutput, upsample
 from crossfade.models.frame.correction import Correction, CorrectionConfig, FlowNetS
 from crossfade.models.temporal.base import Reading, Slot, TemporalModule
 from crossfade.models.temporal.schedule import KeyFrames
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.warp import warp
 
 
 class DAVSSModuleConfig(Arguments):

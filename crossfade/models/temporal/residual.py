@@ -6,11 +6,11 @@ from typing import Any, final
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.config import Arguments
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput, upsample
 from crossfade.models.temporal.base import Reading, Slot, TemporalModule
-from crossfade.optical_flow.field import OpticalFlow
 
 FINE, COARSE = 4, 8
 """The keys of the two feature maps that the inner module gets. Modules use only their order, not their values."""

@@ -5,12 +5,12 @@ from typing import Literal, final
 import torch
 from torch import Tensor, nn
 
+from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.media.optical_flow.warp import splat, warp
 from crossfade.models.config import Arguments
 from crossfade.models.frame.base import FrameModel, FrameOutput
 from crossfade.models.temporal.base import Reading, Slot, TemporalModule
 from crossfade.models.temporal.schedule import SlidingMemory
-from crossfade.optical_flow.field import OpticalFlow
-from crossfade.optical_flow.warp import splat, warp
 
 
 class ScoreFusionConfig(Arguments):

@@ -9,12 +9,12 @@ from typing import Annotated, Literal, Self
 
 from pydantic import Field, field_validator
 
-from crossfade.data.thumbnails import from_text
-from crossfade.errors import UserError, error_context
-from crossfade.io.files import atomic_path, read_json, writing
-from crossfade.io.lease import lease
+from crossfade.core.errors import UserError, error_context
+from crossfade.core.files import atomic_path, read_json, writing
+from crossfade.core.lease import lease
+from crossfade.core.validation import Section, validated
+from crossfade.media.thumbnails import from_text
 from crossfade.teachers.answers.marks import mask_from_text
-from crossfade.validation import Section, validated
 
 ANSWERS = "answers.json"
 """The name of the file in the folder of an adaptation or a review."""

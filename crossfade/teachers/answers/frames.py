@@ -13,12 +13,12 @@ from typing import NamedTuple, Self, final
 
 import numpy as np
 
-from crossfade.data.folders import real_path
-from crossfade.data.thumbnails import Thumbnail, difference, from_text, thumbnail, to_text
-from crossfade.data.video.identity import likeness
-from crossfade.data.video.moments import CLIP_RATE, TIME_TOLERANCE, Moment
-from crossfade.data.video.reader import open_frames
-from crossfade.progress import ProgressBar
+from crossfade.core.progress import ProgressBar
+from crossfade.media.folders import real_path
+from crossfade.media.thumbnails import Thumbnail, difference, from_text, thumbnail, to_text
+from crossfade.media.video.identity import likeness
+from crossfade.media.video.moments import CLIP_RATE, TIME_TOLERANCE, Moment
+from crossfade.media.video.reader import open_frames
 from crossfade.teachers.answers.file import Answer, editing_answers
 
 Rank = tuple[float, ...]

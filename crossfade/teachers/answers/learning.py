@@ -4,7 +4,7 @@ import numpy as np
 import torch
 
 from crossfade.data.clip import IGNORE
-from crossfade.frozen.patches import Patches
+from crossfade.models.frozen.patches import Patches
 from crossfade.teachers.answers.correction import Corrected, Corrector
 from crossfade.teachers.base import LabeledPoint, Log, TeacherData
 from crossfade.teachers.head import HeadConfig, supervise

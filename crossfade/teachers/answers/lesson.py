@@ -13,10 +13,10 @@ import numpy as np
 import torch
 from numpy.typing import NDArray
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Place
 from crossfade.data.label_space import VOID, LabelSpace, plain
-from crossfade.errors import UserError
 from crossfade.teachers.answers.correction import Corrected, Corrector
 from crossfade.teachers.answers.file import Answer, added_classes, editing_answers, read_answers
 from crossfade.teachers.answers.locating import Located, Locator

@@ -8,17 +8,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple, final
 
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json, write_json, write_png
+from crossfade.core.steps import make_once
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Frame, Video
-from crossfade.data.thumbnails import thumbnail, to_text
-from crossfade.data.video.identity import content_id, possible_paths
-from crossfade.data.video.moments import Moment
-from crossfade.data.video.reader import open_frames
-from crossfade.errors import UserError
-from crossfade.io.files import read_json, write_json, write_png
-from crossfade.io.steps import make_once
+from crossfade.media.thumbnails import thumbnail, to_text
+from crossfade.media.video.identity import content_id, possible_paths
+from crossfade.media.video.moments import Moment
+from crossfade.media.video.reader import open_frames
 from crossfade.teachers.answers.file import Answer, describe_left_out, read_answers
 from crossfade.teachers.answers.frames import FrameFinder, Seen, search_videos
 from crossfade.teachers.base import LabeledPoint

@@ -6,7 +6,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from crossfade import visualization
+from crossfade.data import visualization
 from crossfade.teachers.names.reading import NameReader
 from crossfade.teachers.regions.catalog import Catalog
 

@@ -16,13 +16,13 @@ import torch.nn.functional as F
 from numpy.typing import NDArray
 from torch import Tensor
 
+from crossfade.core.threads import parallel_map
 from crossfade.data.dataset import frame_to_tensor
-from crossfade.frozen.features import Entry, FeatureCache
-from crossfade.frozen.precision import reduce_linear_layers
 from crossfade.models.frame.frozen_vit import BLOCKS
+from crossfade.models.frozen.features import Entry, FeatureCache
+from crossfade.models.frozen.precision import reduce_linear_layers
 from crossfade.models.weight_files import weights_hash
 from crossfade.teachers.published import WEIGHTS, Helper, Published, load_whole
-from crossfade.threads import parallel_map
 
 SIGLIP = Helper(
     "names",

@@ -11,9 +11,9 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place
+from crossfade.data.visualization import cut_out
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.similarity import DomainEmbeddings, group
-from crossfade.visualization import cut_out
 
 QUALITY_WEIGHT = 0.2
 """How much a region's quality counts, beside its cosine with the center, when a group's typical member is chosen."""

@@ -12,8 +12,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from crossfade.core.spacing import spread_irregularly
 from crossfade.data.dataset import Domain, Place, resize_labels
-from crossfade.data.spacing import spread_irregularly
 from crossfade.models.frame.base import upsample
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.regions.masks import Regions

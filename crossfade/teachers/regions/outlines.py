@@ -15,8 +15,8 @@ import torch.nn.functional as F
 from numpy.typing import NDArray
 from torch import Tensor
 
+from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, Place, resize_labels
-from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import best_classes
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.regions.masks import Regions

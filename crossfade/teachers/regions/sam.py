@@ -15,10 +15,10 @@ import torch
 from numpy.typing import NDArray
 from torch import Tensor
 
+from crossfade.core.spacing import spread_evenly
 from crossfade.data.dataset import frame_to_tensor
-from crossfade.data.spacing import spread_evenly
-from crossfade.frozen.features import Entry, FeatureCache
-from crossfade.frozen.precision import reduce_linear_layers
+from crossfade.models.frozen.features import Entry, FeatureCache
+from crossfade.models.frozen.precision import reduce_linear_layers
 from crossfade.models.weight_files import weights_hash
 from crossfade.teachers.published import WEIGHTS, Helper, Published, load_whole
 from crossfade.teachers.regions.masks import Regions

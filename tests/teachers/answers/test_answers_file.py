@@ -2,7 +2,7 @@
 
 import pytest
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.teachers.answers.file import Answer, mark_taught, read_answers, write_answers
 
 ROAD = Answer(video='/a "b"/straße.mp4', frame=3, seconds=0.12, x=0.25, y=1.0, label="road", review="ab12")

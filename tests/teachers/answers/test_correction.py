@@ -11,9 +11,9 @@ from helpers.small_adaptation import TEACHER
 from helpers.tiny_sam import ColorFinder
 from helpers.toy_video import SPACE, scene, video_on_disk
 
+from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import resize_labels
-from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import load_model
 from crossfade.teachers.answers.correction import Corrected, Corrector
 from crossfade.teachers.answers.file import Answer, write_answers

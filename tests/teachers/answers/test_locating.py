@@ -7,12 +7,12 @@ import pytest
 from helpers.quick_adaptation import write_video
 from helpers.toy_video import SPACE, video_on_disk
 
-from crossfade.adaptation.start import Start
-from crossfade.data.thumbnails import thumbnail, to_text
-from crossfade.data.video.moments import Moment
-from crossfade.data.video.reader import open_frames
-from crossfade.errors import UserError
-from crossfade.io.files import write_png
+from crossfade.core.errors import UserError
+from crossfade.core.files import write_png
+from crossfade.media.thumbnails import thumbnail, to_text
+from crossfade.media.video.moments import Moment
+from crossfade.media.video.reader import open_frames
+from crossfade.pipeline.adaptation.start import Start
 from crossfade.teachers.answers import locating
 from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.answers.frames import FrameFinder

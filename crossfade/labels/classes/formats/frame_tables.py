@@ -10,11 +10,11 @@ from functools import cached_property
 from pathlib import Path
 from typing import final
 
-from crossfade.data.folders import files_with_suffix
+from crossfade.core.errors import UserError
+from crossfade.core.files import read_json
 from crossfade.data.label_space import IGNORE, plain
-from crossfade.errors import UserError
-from crossfade.io.files import read_json
 from crossfade.labels.classes.formats.table import Entry, parse_color, whole_number
+from crossfade.media.folders import files_with_suffix
 
 Key = int | tuple[int, ...]
 """What a label stores for a class: an id, or a color as (red, green, blue) or (red, green, blue, alpha)."""

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.labels.classes.formats.table import Entry, from_table, is_title, parse_color, whole_number
 from crossfade.labels.classes.formats.typed import from_typed, split_description
 

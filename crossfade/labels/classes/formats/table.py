@@ -4,8 +4,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from crossfade.core.errors import UserError
 from crossfade.data.label_space import plain
-from crossfade.errors import UserError
 
 Entry = dict[str, Any]
 """One class: "name", and optionally "id" (by default its position), "color", "also" and "description"."""

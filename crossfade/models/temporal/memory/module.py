@@ -10,7 +10,7 @@ import torch.nn.functional as F
 from pydantic import PositiveInt
 from torch import Tensor, nn
 
-from crossfade.errors import UserError
+from crossfade.core.errors import UserError
 from crossfade.models.config import Arguments, AsTuple
 from crossfade.models.frame.base import FrameModel, upsample
 from crossfade.models.frame.detailed_vit import find_detailed, reduced, reduced_size, shrink_of

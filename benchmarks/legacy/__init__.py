@@ -1,1 +1,0 @@
-"""Released commands that run rows of `benchmarks.accuracy`."""

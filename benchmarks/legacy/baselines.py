@@ -1,4 +1,0 @@
-from benchmarks.legacy.forward import baselines, forward
-
-if __name__ == "__main__":
-    raise SystemExit(forward(baselines))

@@ -1,4 +1,0 @@
-from benchmarks.legacy.forward import domains, forward
-
-if __name__ == "__main__":
-    raise SystemExit(forward(domains))

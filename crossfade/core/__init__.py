@@ -1,0 +1,1 @@
+"""What every other package builds on: errors, files, locks, devices, versions, and the migrations of stored data."""

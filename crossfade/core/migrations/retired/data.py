@@ -1,0 +1,3 @@
+"""The retired options of data sets, optical flow and pairs."""
+
+RETIRED: dict[str, object] = {}

@@ -1,0 +1,3 @@
+"""The retired options of networks, methods and trainings."""
+
+RETIRED: dict[str, object] = {}

@@ -1,0 +1,3 @@
+"""The retired options of teachers and of their vote."""
+
+RETIRED: dict[str, object] = {}

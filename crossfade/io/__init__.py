@@ -1,1 +1,0 @@
-"""Atomic file I/O, checks of the output paths that users give, and locks on folders."""

@@ -1,1 +1,0 @@
-"""Code that only programs written for earlier releases need; `crossfade.legacy.names` maps their names to it."""

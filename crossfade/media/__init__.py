@@ -1,0 +1,1 @@
+"""Pictures, videos and optical flow: reading, writing and estimating them."""

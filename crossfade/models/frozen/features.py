@@ -1,0 +1,170 @@
+"""The features of a frozen encoder, computed once for each frame and kept on disk.
+
+The encoder is nearly all of a foundation teacher's cost. With its features cached, the head trains in seconds, and
+other seeds, other settings and the pseudo-labels need no further forward pass through it.
+"""
+
+import hashlib
+import logging
+import math
+import os
+import threading
+from collections.abc import Callable, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import NamedTuple, final
+
+import numpy as np
+import torch
+from numpy.typing import NDArray
+from torch import Tensor
+
+from crossfade.core.files import DAMAGED_ZIP, atomic_path, expanded
+from crossfade.core.progress import readable
+from crossfade.core.room import check_disk, free_disk
+from crossfade.data.dataset import frame_to_tensor
+from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frozen.precision import Precision, ReducedEncoder
+from crossfade.models.weight_files import module_hash
+
+VARIABLE = "CROSSFADE_FEATURES"
+"""The environment variable that names a folder of features which several projects or adaptations share."""
+FEATURES = "features"
+"""The name of their folder in a teacher's cache."""
+MIN_ANNOUNCED = 10**7
+"""Bytes from which the size of the features is worth a message."""
+
+_log = logging.getLogger(__name__)
+
+
+class Entry(NamedTuple):
+    """A file that is going to be cached.
+
+    Attributes:
+        values: how many numbers it holds.
+        read: returns its frame; None: the file cannot be looked up beforehand, and counts as missing.
+        key: as for `FeatureCache.derived`.
+    """
+
+    values: int
+    read: Callable[[], NDArray[np.uint8]] | None = None
+    key: str = ""
+
+    @property
+    def size(self) -> int:
+        """The bytes on the disk, with a block for the file's header and its rounding."""
+        return 2 * self.values + 4096
+
+
+@final
+class FeatureCache:
+    """A folder with one file for each frame that an encoder has read, named by a hash of all that determines it.
+
+    The folder may be removed at any time, and damaged files in it are computed again. Several threads may use it.
+
+    Attributes:
+        grows: whether what is computed is added to the folder.
+    """
+
+    grows = True
+
+    def __init__(self, model: FrozenViT, folder: Path | None, precision: Precision | None = None) -> None:
+        """Use the encoder of `model` on its device, in float32 by default.
+
+        `CROSSFADE_FEATURES` replaces `folder`. Without either, nothing is kept.
+        """
+        place = os.environ.get(VARIABLE) or folder
+        self.model = model
+        self.folder = None if place is None else expanded(place)
+        self.precision = precision or Precision()
+        self._key = f"{module_hash(model.encoder)} {self.precision}".encode()
+        self._lock = threading.Lock()  # so that the encoder is converted only once
+
+    def __deepcopy__(self, memo: object) -> "FeatureCache":
+        """Let the copies of a method share the cache, whose lock cannot be copied."""
+        return self
+
+    @cached_property
+    def _encoder(self) -> ReducedEncoder:
+        return ReducedEncoder(self.model, self.precision)
+
+    def of(self, image: NDArray[np.uint8]) -> Tensor:
+        """Return the features (C, h, w) of a frame (H, W, 3), as 16-bit floats on the CPU."""
+        return self.derived("", image, lambda: self._encode(image))
+
+    def of_frame(self, frame: Tensor) -> Tensor:
+        """Return the same as (1, C, h, w), for a frame (1, 3, H, W) in [0, 1]."""
+        return self.of((255 * frame[0]).round().to("cpu", torch.uint8).permute(1, 2, 0).contiguous().numpy())[None]
+
+    def once(self, image: NDArray[np.uint8]) -> Tensor:
+        """Return the same as `of`, but do not add it to the cache."""
+        cached = None if self.folder is None else _read(self._file("", image))
+        return _stored_form(self._encode(image)) if cached is None else cached
+
+    def derived(self, key: str, image: NDArray[np.uint8], compute: Callable[[], Tensor]) -> Tensor:
+        """Cache what is computed from a frame and its features; `key` names all else that determines it."""
+        if self.folder is None:
+            return _stored_form(compute())
+        file = self._file(key, image)
+        if (cached := _read(file)) is not None:
+            return cached
+        features = _stored_form(compute())
+        if self.grows:
+            with atomic_path(file) as temporary, temporary.open("wb") as opened:
+                np.savez(opened, features=features.numpy())
+        return features
+
+    def shape(self, size: Sequence[int]) -> tuple[int, int, int]:
+        """Return the shape (C, h, w) of the features of a frame whose shape begins with (H, W)."""
+        ((stride, channels),) = self.model.channels.items()
+        return channels, math.ceil(size[0] / stride), math.ceil(size[1] / stride)
+
+    def entry(self, size: Sequence[int], read: Callable[[], NDArray[np.uint8]] | None = None) -> Entry:
+        """Describe what `of` caches for the frame of (H, W) that `read` returns."""
+        return Entry(math.prod(self.shape(size)), read)
+
+    def check_room(self, owner: str, entries: Sequence[Entry]) -> None:
+        """Say how much disk the entries of an `owner`, such as "teacher", take.
+
+        Raises:
+            UserError: the disk has no room for those that are not cached yet.
+        """
+        if self.folder is None:
+            return
+        total = sum(entry.size for entry in entries)
+        # Looking an entry up reads its frame, which is not worth the time while there is room for all.
+        if total > free_disk(self.folder):
+            advice = f"name a folder on a larger disk in the environment variable {VARIABLE}"
+            check_disk(self.folder, self._missing(entries), f"the {owner}'s feature cache", advice)
+        if total >= MIN_ANNOUNCED:
+            _log.warning("the %s's features take about %s in %s", owner, readable(total), self.folder)
+
+    def _missing(self, entries: Sequence[Entry]) -> int:
+        """Return the bytes of the entries that are not cached, counting those of equal frames once."""
+        files = {self._file(entry.key, entry.read()): entry.size for entry in entries if entry.read is not None}
+        unknown = sum(entry.size for entry in entries if entry.read is None)
+        return unknown + sum(size for file, size in files.items() if not file.is_file())
+
+    def _file(self, key: str, image: NDArray[np.uint8]) -> Path:
+        assert self.folder is not None
+        digest = hashlib.sha256(self._key + key.encode() + repr(image.shape).encode() + image.tobytes())
+        return self.folder / f"{digest.hexdigest()[:32]}.npz"
+
+    def _encode(self, image: NDArray[np.uint8]) -> Tensor:
+        _, frame = frame_to_tensor(image, (image.shape[0], image.shape[1]))
+        with self._lock:
+            encoder = self._encoder
+        return encoder(frame)[0]
+
+
+def _read(file: Path) -> Tensor | None:
+    """Read a file of the cache; None if it is missing or damaged."""
+    try:
+        with np.load(file) as arrays:
+            return torch.from_numpy(arrays["features"])
+    except DAMAGED_ZIP:
+        return None
+
+
+def _stored_form(features: Tensor) -> Tensor:
+    return features.to("cpu", torch.float16).contiguous()

@@ -1,0 +1,243 @@
+"""Compare the adapted model with the source model without labels, on clips that no training has seen.
+
+If there is no source model, the adapted model is measured alone, and a review compares it with its teacher. If the
+source model was trained here, the teacher is not asked: it would side with the model that has learned from it.
+"""
+
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from functools import cache
+from pathlib import Path
+
+import numpy as np
+import torch
+
+from crossfade.core.spacing import spread_evenly, spread_irregularly
+from crossfade.core.threads import in_background
+from crossfade.data.clip import IGNORE
+from crossfade.data.confusion import ConfusionMatrix
+from crossfade.data.dataset import Domain, Place
+from crossfade.data.manifest import Video
+from crossfade.datasets.street.towns import TOWNS, rendered_towns
+from crossfade.evaluation.changes import COMPARED_FRAMES, MIN_CLASS_SHARE, Changes, Scores
+from crossfade.inference.together import segment_places
+from crossfade.models.checkpoint_io import Model, load_model
+from crossfade.pipeline.adaptation.footage import moment_of, thumbnail_of
+from crossfade.pipeline.adaptation.layout import PAGE
+from crossfade.pipeline.adaptation.report import Findings, verdict_by_agreement
+from crossfade.pipeline.adaptation.steps import Work
+from crossfade.pipeline.adaptation.verdict import Verdict
+from crossfade.pipeline.candidates import can_vote, embeddings_by
+from crossfade.pipeline.config.schema import Params
+from crossfade.pipeline.domain_pair import DomainPair
+from crossfade.pipeline.evaluate import record_changes
+from crossfade.review.predictions import Predictions, Reviewed, contents_of, fingerprint
+from crossfade.teachers.base import Teacher, TeacherContext
+from crossfade.teachers.config import VoteConfig
+from crossfade.teachers.teach import fitted_version, load_fitted
+from crossfade.teachers.vote import CANDIDATES
+from crossfade.teachers.vote.base import SOURCE_MODEL
+from crossfade.teachers.vote.count import Vote
+from crossfade.teachers.vote.predictions import Predictor
+from crossfade.teachers.vote.regions import RegionJudge
+from crossfade.teachers.vote.student import Student
+from crossfade.training.tracking.mlflow import open_tracker
+from crossfade.training.tracking.provenance import read_run
+
+MAX_HELD_OUT_FRAMES, MAX_SOURCE_FRAMES = COMPARED_FRAMES, 4
+"""The largest numbers of held-out frames and of source frames that the two models are compared on."""
+VOTE = VoteConfig(candidates=("teacher", "refined_teacher", SOURCE_MODEL))
+"""The vote on held-out frames, among the candidates that need no training."""
+
+Voted = Callable[[Place], np.ndarray]
+"""Gives the class ids (H, W) that win that vote in a frame."""
+
+
+def _compared_frames(held_out: Domain, taught: Sequence[Place] = ()) -> list[Place]:
+    """Choose the held-out frames that the two models are compared on."""
+    used, clips = {clip.name for clip, _ in taught}, held_out.videos
+    return _spread([clip for clip in clips if clip.name not in used] or clips, MAX_HELD_OUT_FRAMES)
+
+
+def encoding_ahead(
+    fitted: Path | None, held_out: Domain, taught: Sequence[Place], context: TeacherContext
+) -> AbstractContextManager[None]:
+    """Cache the teacher's features of the compared frames during a `with` block; a GPU has no time to spare for it."""
+    teacher = load_fitted(fitted, context) if fitted and context.device.type == "cpu" else None
+    if teacher is None:
+        return nullcontext()
+
+    def encode(check: Callable[[], None]) -> None:
+        for place in _compared_frames(held_out, taught):
+            check()
+            teacher.embed(held_out, place)
+
+    return in_background(encode)
+
+
+def compare(
+    before: Model | None,
+    after: Model,
+    fitted: Path | None,
+    videos: Sequence[Path],
+    work: Work,
+    taught: Sequence[Place] = (),
+) -> tuple[Findings, Changes, Predictions]:
+    """Compare two models with the teacher in the folder `fitted`; also return their predictions, for a review.
+
+    `fitted` is None if `before` was trained here.
+    Clips with a frame among `taught`, whose labels or answers were learned, are used only if no other is left.
+    A memory of key frames buys speed, which the findings do not weigh, so only the review sees what it predicts.
+    """
+    whole, device = [after] if before is None else [before, after], work.runtime.device
+    models = [model.without_memory() for model in whole]
+    classes, domain = after.classes, work.pair.evaluation
+    places = _compared_frames(domain, taught)
+    changes = Changes.of(models, domain, places, work.pair.class_pixels, device, work.pair.target)
+    labels, reference, agreement = changes.labels, None, None
+    if fitted is not None and (teacher := load_fitted(fitted, work.context)) is not None:
+        voted = None if before is None else vote_on(work.pair, work.params, work.seed, teacher, work.context)
+        reference = _reference(teacher, voted, domain, places, labels[0])
+        agreement = _mean_iou(labels, reference, len(classes))
+    if before is None:
+        assert fitted is not None
+        assert reference is not None
+        name, other = (
+            Reviewed("its teacher", fitted_version(fitted)),
+            np.where(reference == IGNORE, labels[0], reference),
+        )
+    else:
+        name, other = Reviewed("the source model", fingerprint(before)), labels[0]
+    findings = Findings(
+        frames=len(places),
+        unseen={clip.name for clip, _ in places}.isdisjoint(clip.name for clip, _ in taught),
+        has_source_model=before is not None,
+        pretrained=fitted is None,
+        changed=float((other != labels[-1]).mean()),
+        agreement=agreement,
+        left_out=_left_out(reference, classes),
+        source=_score_on_source(models, work),
+        classes=changes.classes,
+    )
+    reviewed = [
+        ids if model.network.memory is None else segment_places([model], domain, places, device)[0]
+        for model, ids in zip(whole, labels, strict=True)
+    ]
+    moments = [moment_of(place, videos) for place in places]
+    return (
+        findings,
+        changes,
+        Predictions(
+            models=(Reviewed("The adapted model", fingerprint(after)), name),
+            classes=classes,
+            colors=after.colors,
+            moments=tuple(moments),
+            rate=work.config.footage.rate,
+            thumbnails=np.stack([thumbnail_of(place, domain.manifest) for place in places]),
+            labels=np.stack([reviewed[-1], other if before is None else reviewed[0]]),
+            teacher=None if before is None else reference,  # it cannot be the judge of itself
+            contents=contents_of(moments),
+        ),
+    )
+
+
+def log_findings(trained: Path, findings: Findings, changes: Changes, out: Path, work: Work) -> None:
+    """Add the findings and the page of a result to the MLflow run that has trained the model in a folder."""
+    run = read_run(trained)
+    if run.get("mlflow_run") is not None:
+        tracker = open_tracker(work.place.experiment(run["pair"]), run["recipe"], run["mlflow_run"])
+        scores = {name: getattr(findings, name) for name in ("agreement", "source")}
+        tracker.metrics({f"eval/{name}": each.after for name, each in scores.items() if each is not None})
+        record_changes(tracker, changes, out)
+        tracker.file(out / PAGE)
+        tracker.close()
+
+
+def vote_on(pair: DomainPair, params: Params, seed: int, teacher: Teacher, context: TeacherContext) -> Voted | None:
+    """Let the first source model with a detail branch vote on held-out frames, as it does in the pseudo-labels.
+
+    The teacher alone would prefer a model that draws thin things as badly as it does itself.
+    """
+    folders = (pair.workspace.pretrained(pair.name, name, seed) for name in params.networks)
+    if (folder := next((each for each in folders if can_vote(pair, each)), None)) is None:
+        return None
+    student, held_out = Student.of(load_model(folder, pair.label_space).network, context), pair.evaluation
+    candidates = {name: CANDIDATES[name]({SOURCE_MODEL: student}, pair.class_pixels) for name in VOTE.candidates}
+    predict = cache(Predictor(candidates, teacher, held_out, student.coarse(held_out).size).predict)
+    places = _compared_frames(held_out)
+    assert pair.source is not None
+    regions = RegionJudge(held_out, places, predict, VOTE.candidates, embeddings_by(teacher, folder, context))
+    disputes = regions.disputes(pair.source, MAX_HELD_OUT_FRAMES)
+    vote = Vote.of(VOTE, predict, places, disputes, pair.class_pixels, held_out.size)
+    return lambda place: vote.winners(predict(place, False), place)
+
+
+def judge(
+    before: Model,
+    after: Model,
+    teacher: Teacher,
+    held_out: Domain,
+    device: str | None = None,
+    voted: Voted | None = None,
+    source_pixels: Sequence[int] = (),
+    target: Domain | None = None,
+) -> Verdict:
+    """Give the verdict that the findings of `compare` would give, for two models with the classes of any domain."""
+    places = _compared_frames(held_out)
+    changes = Changes.of([before, after], held_out, places, source_pixels, device, target)
+    reference = _reference(teacher, voted, held_out, places, changes.labels[0])
+    agreement = _mean_iou(changes.labels, reference, len(after.classes))
+    return verdict_by_agreement(agreement, _left_out(reference, after.classes), changes.classes)
+
+
+def _spread(clips: Sequence[Video], count: int, labeled: bool = False) -> list[Place]:
+    places = [(clip, k) for clip in clips for k, frame in enumerate(clip.frames) if frame.label or not labeled]
+    return (spread_irregularly if labeled else spread_evenly)(places, count)
+
+
+def _reference(
+    teacher: Teacher, voted: Voted | None, domain: Domain, places: Sequence[Place], source: np.ndarray
+) -> np.ndarray:
+    """Return the teacher's class ids (N, H, W), and 255 where it or the source model has a class that it lacks."""
+
+    def label(place: Place) -> np.ndarray:
+        if voted is None:
+            return teacher.predict(domain, place).max(0).indices.cpu().numpy()
+        return voted(place)
+
+    labels = np.array([*map(label, places)], np.uint8)
+    return np.where(np.isin(labels, teacher.unknown) | np.isin(source, teacher.unknown), np.uint8(IGNORE), labels)
+
+
+def _score_on_source(models: Sequence[Model], work: Work) -> Scores | None:
+    """Score the models on the labeled source. Without one, a street model's source is rendered streets."""
+    source, config = work.pair.source, work.config
+    if source is None and len(models) > 1 and TOWNS.fits(config.label_space):
+        folder = work.context.cache / "sample_streets"
+        source = rendered_towns(MAX_SOURCE_FRAMES, config.label_space, folder, work.workers)
+    if source is None:
+        return None
+    places = _spread(source.videos, MAX_SOURCE_FRAMES, labeled=True)
+    labels = segment_places(models, source, places, work.runtime.device)
+    return _mean_iou(labels, np.stack([source.label_of(*place) for place in places]), len(models[0].classes))
+
+
+def _mean_iou(labels: np.ndarray, reference: np.ndarray, classes: int) -> Scores | None:
+    """Compute each model's mean IoU with a reference; None if that ignores every pixel."""
+    matrices = [ConfusionMatrix(classes) for _ in labels]
+    for matrix, predicted in zip(matrices, labels, strict=True):
+        matrix.update(torch.from_numpy(predicted), torch.from_numpy(reference))
+    if not matrices[0].pixels:
+        return None
+    rare = _rare(reference, classes)
+    return Scores.of([matrix.miou(leave_out=rare) for matrix in matrices])
+
+
+def _rare(reference: np.ndarray, classes: int) -> list[int]:
+    """List the classes that a mean IoU leaves out, because their few pixels in the reference would weigh too much."""
+    pixels = np.bincount(reference.ravel(), minlength=classes)[:classes]
+    return [k for k in range(classes) if pixels[k] < MIN_CLASS_SHARE * pixels.sum()]
+
+
+def _left_out(reference: np.ndarray | None, classes: Sequence[str]) -> list[str]:
+    return [] if reference is None else [classes[k] for k in _rare(reference, len(classes))]

@@ -1,0 +1,109 @@
+"""The candidates that come with crossfade: the teacher, students with a detail branch, and both together."""
+
+from typing import final
+
+import torch.nn.functional as F
+from torch import Tensor
+
+from crossfade.data.dataset import Domain, Place
+from crossfade.data.views import Restyled
+from crossfade.methods.base import MethodConfig
+from crossfade.methods.mean_teacher import MeanTeacherConfig
+from crossfade.methods.supervised import SupervisedConfig
+from crossfade.models.losses.cross_entropy import balanced_weights
+from crossfade.teachers.base import TeacherData
+from crossfade.teachers.vote.base import SOURCE_MODEL, Candidate, CandidateTraining
+from crossfade.training.domains import MostlyFewLabels
+
+CLASS_BALANCE, RAREST = 0.25, 1e-3
+"""A head learns with these class weights, so its branch expects rare classes to be overstated, and trims them. The
+teacher's probabilities are weighted likewise, or the branch would erase half of its poles and people."""
+DECISIVENESS = 4
+"""The power of the teacher's probabilities where they replace the head's. The class weights then move its borders, and
+do not turn its doubts into objects."""
+
+
+@final
+class PlainTeacher(Candidate):
+    """The teacher, which knows most about an unfamiliar target, but decides for cells of 8 pixels."""
+
+    title, follows_teacher = "the teacher", True
+
+    def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
+        """See Candidate."""
+        return taught
+
+
+@final
+class RefinedTeacher(Candidate):
+    """The detail branch of the last student, which reads the teacher's probabilities in place of its head's."""
+
+    title, follows_teacher = "the refined teacher", True
+
+    def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
+        """See Candidate."""
+        weights = balanced_weights(self.class_pixels, CLASS_BALANCE, RAREST)[:, None, None]
+        *_, student = self.students.values()
+        return student.predict(domain, place, weights * F.normalize(taught**DECISIVENESS, 1, 0))
+
+
+@final
+class SourceModel(Candidate):
+    """The student that has seen only the source."""
+
+    title = "the source model"
+
+    def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
+        """See Candidate."""
+        return self.students[SOURCE_MODEL].predict(domain, place)
+
+
+@final
+class RestyledModel(Candidate):
+    """The source model, trained further on the source in the target's colors, which helps on some pairs only.
+
+    It trains for as long as the control does, so it stands in for the control where the two domains look alike. With a
+    few labeled frames it trains mostly on those, and stands in for plain fine-tuning.
+    """
+
+    title = "the restyled source model"
+
+    @classmethod
+    def training(cls, pretraining: MethodConfig, data: TeacherData, seed: int) -> CandidateTraining:
+        """See Candidate."""
+        assert data.source is not None
+        method = _with_options(SupervisedConfig, pretraining, batch_norm={"statistics": "source", "student": "fixed"})
+        source = Restyled.of(data.source, data.target, data.frames, seed)
+        return CandidateTraining(method, _with_few_labels(source, data))
+
+    def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
+        """See Candidate."""
+        return self.students["restyled"].predict(domain, place)
+
+
+@final
+class RecoloredModel(Candidate):
+    """The source model, whose encoder now learns too, from a source with the target's mean colors and contrast."""
+
+    title = "the recolored student"
+
+    @classmethod
+    def training(cls, pretraining: MethodConfig, data: TeacherData, seed: int) -> CandidateTraining:
+        """See Candidate."""
+        assert data.source is not None
+        method = _with_options(MeanTeacherConfig, pretraining, new_head=False, recolor=0.5)
+        return CandidateTraining(method, _with_few_labels(data.source, data))
+
+    def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
+        """See Candidate."""
+        return self.students["recolored"].predict(domain, place)
+
+
+def _with_options(kind: type[MethodConfig], pretraining: MethodConfig, **own: object) -> MethodConfig:
+    """Configure a method with those options of the pretraining that it has too, and with its `own`."""
+    shared = pretraining.model_dump(include=kind.model_fields.keys() - {"name"}, exclude_unset=True)
+    return kind.model_validate(shared | own)
+
+
+def _with_few_labels(source: Domain, data: TeacherData) -> Domain | MostlyFewLabels:
+    return source if data.labeled_target is None else MostlyFewLabels(source, data.labeled_target)

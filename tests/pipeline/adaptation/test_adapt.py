@@ -1,0 +1,365 @@
+"""`crossfade adapt` in its smallest form: results, reuse of finished work, budgets, and the user's own data."""
+
+import json
+import re
+import runpy
+import shutil
+import sys
+from dataclasses import replace
+from pathlib import Path
+from unittest.mock import Mock
+
+import cv2
+import numpy as np
+import pytest
+import torch
+from helpers.shallow import shorten_resnet
+from helpers.small_adaptation import finished_steps, make_small, small_experiment, write_pan
+
+import crossfade as cf
+from crossfade.cli.main import main
+from crossfade.core.errors import DownloadError, UserError
+from crossfade.core.files import read_json
+from crossfade.data.dataset import Domain
+from crossfade.data.label_space import load_label_space
+from crossfade.data.manifest import Manifest
+from crossfade.datasets import prepare_data_set
+from crossfade.media.video.reader import open_frames
+from crossfade.media.video.writer import VideoWriter
+from crossfade.models.checkpoint_io import load_model, save_model
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame import FrameModelConfig
+from crossfade.models.weight_files import module_hash
+from crossfade.pipeline import train
+from crossfade.pipeline.adaptation import adapt, steps
+from crossfade.pipeline.adaptation.compare import judge
+from crossfade.pipeline.adaptation.config import AdaptConfig
+from crossfade.pipeline.adaptation.page import write_before_after
+from crossfade.pipeline.adaptation.report import Findings, Report
+from crossfade.pipeline.adaptation.settings import Given, resolve
+from crossfade.pipeline.adaptation.start import Start
+from crossfade.pipeline.adaptation.verdict import Verdict
+from crossfade.pipeline.config.schema import check_params
+from crossfade.pipeline.train import train_recipe
+from crossfade.pipeline.workspace import Workspace
+from crossfade.review.predictions import PREDICTIONS, Predictions
+from crossfade.teachers.answers.file import ANSWERS, Answer, read_answers, write_answers
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.foundation import FoundationTeacher
+from crossfade.teachers.teach import load_fitted
+from crossfade.training.config import Runtime
+
+pytestmark = pytest.mark.slow
+
+ROOT = Path(__file__).resolve().parents[3]
+ADAPT = ["adapt", "drive.mp4", "--out", "adapted", "--device", "cpu", "--workers", "1"]
+EXTRAS = ("dvc", "prefect", "mlflow")
+"""What a plain installation lacks, with which a model is adapted all the same."""
+
+
+@pytest.fixture(scope="module")
+def place(tmp_path_factory):
+    """A folder with drive.mp4, three seconds long, and a model adapted to it."""
+    folder = tmp_path_factory.mktemp("place")
+    write_pan(folder / "drive.mp4", 36)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(folder)
+        make_small(patch)
+        for name in {*EXTRAS, *(name for name in sys.modules if name.partition(".")[0] in EXTRAS)}:
+            patch.setitem(sys.modules, name, None)
+        assert main([*ADAPT, "--force"]) == 0
+    return folder
+
+
+@pytest.fixture
+def out(place, tmp_path, monkeypatch):
+    """A copy of the result, in the current folder, beside a link to the video."""
+    monkeypatch.chdir(tmp_path)
+    make_small(monkeypatch)
+    monkeypatch.setattr(sys.modules[__name__], "ADAPT", ["adapt", str(place / "drive.mp4"), *ADAPT[2:]])
+    Path("drive.mp4").symlink_to(place / "drive.mp4")
+    return shutil.copytree(place / "adapted", tmp_path / "adapted")
+
+
+def times(out):
+    """When each step has last finished."""
+    return finished_steps(out)
+
+
+def repeated(out, *words):
+    """The steps that run again with further options."""
+    before = times(out)
+    assert main([*ADAPT, "--force", *words]) == 0
+    return {name for name, time in times(out).items() if before.get(name) != time}
+
+
+def weights(folder):
+    return module_hash(load_model(folder).network)
+
+
+def test_adapt_writes_a_model_and_resumes(out, capsys):
+    assert set(times(out)) == {"footage", "source", "teacher", "labels", "student"}
+    assert repeated(out) == set()
+    assert "crossfade predict VIDEO --model adapted" in capsys.readouterr().out
+    page = (out / "index.html").read_text()
+    assert "the folder holds it. The gain in mIoU is not checked." in page
+    assert "read 36 frames of 1 video," in page
+    assert "test_vit has labeled 4 frames, and optical flow has warped the labels onto" in page
+    assert "data:video/mp4" in page
+    model = load_model(out)
+    assert (model.label_space, model.size, model.checkpoint["which"]) == ("cityscapes19", (48, 64), "step 4")
+    assert model.steady
+    video = open_frames(out / "before_after.mp4")
+    assert len(list(video)) == 24  # three seconds
+    assert video.rate == pytest.approx(8.0)
+    card = (out / "README.md").read_text()
+    assert "drive.mp4, without labels" in card
+    assert "rendered streets, with labels" in card
+    assert "rendered by crossfade" in card
+
+
+def test_smoothing_alone_is_no_difference_between_two_models(out):
+    model = load_model(out)
+    shown = write_before_after(Path("drive.mp4"), model.with_steady(False), model, Path("both.mp4"), "cpu")
+    assert shown.flicker[0] == shown.flicker[1] > 0
+    assert all(before == after for before, after in shown.shares.values())
+    page = (out / "index.html").read_text()
+    assert "flicker, both smoothed" in page
+    assert "Both models run with temporal smoothing." in page
+
+
+def test_the_rendered_source_is_not_called_the_users_labels(out):
+    origins = load_model(out / "models/teacher").description["learned_from"]
+    assert origins["road"] == "rendered streets"
+
+
+def test_promote_compares_two_models_as_adapt_does(out):
+    config = AdaptConfig.of_recipe([ADAPT[1]])
+    context = TeacherContext(config.label_space, Path(), out / ".work/cache", torch.device("cpu"))
+    before, after = (load_model(out / "models" / which) for which in ("source", "adapted"))
+    footage, teacher = Manifest.load(out / ".work/footage"), load_fitted(out / ".work/teacher", context)
+    held_out, target = (Domain(footage, None, config.label_space, after.size, (split,)) for split in ("val", "train"))
+    pixels = read_json(out / ".work/pairs/own/source.json")["class_pixels"]
+    verdict = judge(before, after, teacher, held_out, source_pixels=[*pixels.values()], target=target)
+    assert verdict == Report.read(out).verdict
+    assert verdict.reasons[0].startswith("agreement with the teacher on held-out frames goes from")
+
+
+def test_the_command_gives_the_weights_of_the_experiment(out, place):
+    params = check_params(small_experiment("footage"), {"footage": {"videos": [str(place / "drive.mp4")]}})
+    folder = train_recipe(Workspace("project"), params, "street_footage", "dinov2_stcl", 0, Runtime(device="cpu"))
+    assert weights(folder) == weights(out) != module_hash(cf.load_model("street-lite0").network)
+
+
+def test_steps_make_the_result_independent_of_the_clock(out, monkeypatch):
+    monkeypatch.setattr(steps.Work, "steps_within", lambda *_: pytest.fail("the training was timed"))
+    four = weights(out)
+    assert repeated(out, "--steps", "3", "--minutes", "0.0001") == {"student"}
+    assert load_model(out).checkpoint["which"] == "step 3"
+    assert repeated(out, "--steps", "4") == {"student"}
+    assert weights(out) == four
+
+
+def test_a_teacher_that_is_fitted_again_reads_no_frame_again(out):
+    features = {path: path.stat().st_mtime_ns for path in out.glob(".work/cache/features/*")}
+    assert len(features) == 3 + 4 + 3  # of the source, the target, and the held-out clip
+    shutil.rmtree(out / ".work/teacher")
+    assert repeated(out) == {"teacher"}
+    assert {path: path.stat().st_mtime_ns for path in out.glob(".work/cache/features/*")} == features
+
+
+def test_optical_flow_is_estimated_only_in_clips_with_pseudo_labels(out):
+    clips = Manifest.load(out / ".work/footage").split("train")
+    labeled = {int(file.stem) // 4 for file in out.glob(".work/labels/*.png")}  # a clip has four frames
+    assert 0 < len(labeled) < len(clips)
+    assert {file.stem for file in out.glob(".work/optical_flow/footage/*/*")} == {clips[k].name for k in labeled}
+
+
+def test_the_verdict_sees_no_frame_that_was_trained_on(out, monkeypatch):
+    seen, compare = {}, adapt.compare
+
+    def compared(before, after, fitted, videos, work, *more):
+        domains = {"target": work.pair.target, "held_out": work.pair.evaluation}
+        seen.update({name: {video.name for video in domain.videos} for name, domain in domains.items()})
+        return compare(before, after, fitted, videos, work, *more)
+
+    monkeypatch.setattr(adapt, "compare", compared)
+    assert main(ADAPT) == 0
+    assert seen["held_out"]
+    assert seen["held_out"].isdisjoint(seen["target"])
+
+
+def test_clips_of_every_video_are_held_out(out, place):
+    shutil.copy(place / "drive.mp4", "second.mp4")
+    config = AdaptConfig.of_recipe([str(place / "drive.mp4"), "second.mp4"])
+    config = replace(config, source=None, footage=config.footage.model_copy(update={"validation": 0.2}))
+    clips = prepare_data_set(config.footage, Path("footage"))
+    assert [video.name for video in clips.split("val")] == ["000-000028", "000-000032", "001-000028", "001-000032"]
+
+
+def test_earlier_programs_find_the_verdict_under_earlier_recipes(out, place):
+    result = adapt.adapt_footage([str(place / "drive.mp4")], Path("adapted"), 3.0, 0, Runtime(device="cpu"))
+    assert list(result.verdicts) == [result.recipe] == ["dinov2_stcl"]
+    for recipe in ("self_training", "second_round"):
+        assert recipe in result.verdicts
+        with pytest.warns(DeprecationWarning, match=r"read verdicts\[result.recipe\]"):
+            assert result.verdicts[recipe] is result.verdicts.get(recipe) is result.verdicts["dinov2_stcl"]
+    assert result.verdicts.get("third_round") is None
+
+
+def test_the_source_model_is_kept_unless_an_adapted_one_is_better(out, monkeypatch, capsys):
+    monkeypatch.setattr(Findings, "verdict", Verdict.without_labels(-3.0, ("it agrees less",)))
+    assert main(ADAPT) == 0
+    assert (
+        "The adapted model agrees less with the teacher than the source model does, so the folder holds the source "
+        "model. The gain in mIoU is not checked."
+    ) in capsys.readouterr().out
+    kept, start = load_model(out), cf.load_model("street-lite0")
+    assert (module_hash(kept.network), kept.size, kept.steady) == (module_hash(start.network), (36, 48), False)
+
+
+def test_training_takes_at_most_the_given_minutes(out, place, capsys, caplog):
+    """By way of examples/adapt_footage.py."""
+    runpy.run_path(str(ROOT / "examples/adapt_footage.py"))["main"]("adapted", "0.0001", str(place / "drive.mp4"))
+    assert "mean confidence on" in capsys.readouterr().out
+    assert "1 training steps fit into 0.0001 min, and fewer than 20 hardly change the model: allow" in caplog.text
+    assert json.loads((out / ".work/student/run.json").read_text())["parameters"]["training"]["steps"] == 1
+
+
+def test_labeled_frames_reach_teacher_and_student(out, monkeypatch):
+    Path("labels").mkdir()
+    cv2.imwrite("labels/drive_5.png", np.full((72, 96), 13, np.uint8))
+    built, student = [], train.method_and_domains
+    monkeypatch.setattr(train, "method_and_domains", lambda *given: built.append(student(*given)) or built[-1])
+    assert repeated(out, "--labels", "labels", "--steps", "2") == {"footage", "teacher", "labels", "student"}
+    few = built[-1][1].source.target
+    ((video, k),) = [(video, k) for video in few.videos for k, frame in enumerate(video.frames) if frame.label]
+    assert (few.label_of(video, k) == 13).all()
+    assert "with the labels of a few frames" in (out / ".work/teacher/README.md").read_text()
+
+
+def test_a_source_of_ones_own_teaches_classes_that_no_street_has(out):
+    for part in ("images", "labels"):
+        Path("sim", part).mkdir(parents=True)
+    for k in range(3):
+        ids = np.roll(np.repeat([[0, 1]], 32, 1).repeat(48, 0).astype(np.uint8), 8 * k, 1)
+        cv2.imwrite(f"sim/images/{k}.png", np.dstack([200 * ids] * 3))
+        cv2.imwrite(f"sim/labels/{k}.png", ids)
+    module, about = torch.nn.Conv2d(3, 2, 1), {"classes": ["slag", "melt"], "size": (48, 64), "mean": [0.5] * 3}
+    with pytest.raises(UserError, match="nothing can teach the classes c1, c2: give labeled images by --source"):
+        cf.adapt(module, "drive.mp4", out="melt", **about | {"classes": ["c1", "c2"]})
+    adapted = cf.adapt(module, "drive.mp4", out="melt", source="sim", steps=2, force=True, device="cpu", **about)
+    assert not torch.equal(adapted.model.weight, module.weight)
+    assert load_model(Path("melt/.work/teacher")).classes == ("slag", "melt")
+    assert not Path("melt/.work/cache/streets").exists()
+    about["mean"] = [0.1] * 3  # the same weights with other colors are another model
+    again = cf.adapt(module, "drive.mp4", out="melt", source="sim", steps=2, force=True, device="cpu", **about)
+    assert not torch.equal(again.model.weight, adapted.model.weight)
+
+
+def test_answers_teach_without_new_features_and_are_marked_when_the_model_is_written(out, monkeypatch, caplog):
+    moment = Predictions.load(out / PREDICTIONS).moments[0]
+    point = {"video": moment.video, "frame": 0, "seconds": moment.seconds, "x": 0.5, "y": 0.5}
+    write_answers(out / ANSWERS, [Answer(**point, label=label) for label in ("sky", None, "no such class")])
+    features, weights = set(out.glob(".work/cache/features/*")), module_hash(load_model(out / ".work/teacher").network)
+    with monkeypatch.context() as patch:
+        patch.setattr(steps.Work, "train", Mock(side_effect=UserError("interrupted")))
+        assert main(ADAPT) != 0
+    assert not any(answer.taught for answer in read_answers(out / ANSWERS))
+    assert repeated(out) == {"student"}
+    assert [answer.taught for answer in read_answers(out / ANSWERS)] == [True, False, False]
+    assert module_hash(load_model(out / ".work/teacher").network) != weights
+    assert set(out.glob(".work/cache/features/*")) == features
+    assert "1 answers are not used" in caplog.text
+
+
+def test_only_the_steps_that_have_work_to_do_are_announced(out, caplog):
+    assert repeated(out, "--steps", "3") == {"student"}
+    assert re.findall(r"step (\d) of 5", caplog.text) == ["4", "5"]
+
+
+def test_the_forecast_counts_the_given_steps(out, monkeypatch):
+    monkeypatch.setattr(adapt.Forecast, "of", forecast := Mock(side_effect=UserError("enough")))
+    assert main([*ADAPT, "--steps", "2"]) == 2
+    assert forecast.call_args.args[0].config.training.steps == 2
+
+
+def test_every_step_is_announced_with_less_time_left(out, caplog):
+    for step in ("source", "teacher", "labels", "student"):
+        shutil.rmtree(out / ".work" / step)
+    repeated(out)
+    found = re.findall(r"step (\d) of 5: .* \(about (\d+):(\d\d) left", caplog.text)
+    assert [step for step, *_ in found] == list("12345")
+    left = [60 * int(minutes) + int(seconds) for _, minutes, seconds in found]
+    assert left == sorted(left, reverse=True)
+    assert left[0] > left[-1] > 0
+
+
+def test_a_stream_is_refused_without_its_password(out, capsys):
+    assert main(["adapt", "rtsp://ann:secret@127.0.0.1/live?token=secret", "--out", "other"]) != 0
+    error = capsys.readouterr().err
+    assert "is a stream" in error
+    assert "secret" not in error
+
+
+def test_another_teacher_and_no_source(out):
+    assert repeated(out, "--teacher", "street-lite0", "--source", "none") == {"teacher", "labels", "student"}
+    page = (out / "index.html").read_text()
+    assert "street-lite0 has labeled 4 frames" in page
+    assert "No source was mixed in" in page
+
+
+def test_without_a_download_the_source_model_labels_until_the_teacher_is_there(out, monkeypatch, caplog):
+    def refuse(*_):
+        raise DownloadError("there is no connection")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(FoundationTeacher, "fit", refuse)
+        repeated(out, "--seed", "2")
+    assert "the source model labels in place of test_vit, because there is no connection" in caplog.text
+    assert "The source model itself has labeled 4 frames" in (out / "index.html").read_text()
+    assert repeated(out, "--seed", "2") == {"teacher", "labels", "student"}
+
+
+def test_the_source_model_gives_its_classes_and_its_size(out, monkeypatch):
+    """Here one with 11 classes and a temporal module, whose clips STCL mixes."""
+    space, size = load_label_space("camvid11"), (48, 64)
+    shorten_resnet(monkeypatch, 1)
+    network = VideoNetworkConfig(frame=FrameModelConfig(kind="deeplab_v2", pretrained=False), temporal="fusion")
+    save_model(Path("mine"), build_video_network(network, 11), network, space, size)
+    config = resolve(Given(["drive.mp4"], Start.of("mine", {}, None, None), size))
+    assert (config.label_space, config.size, config.training.crop) == (space, size, (36, 48))
+    assert config.training.optimizer.frozen_stride == 4  # the experiment has 8, which this network does not have
+    repeated(out, "--model", "mine", "--steps", "2")
+    assert (load_model(out).classes, load_model(out).config.temporal.kind) == (space.classes, "fusion")
+
+
+def test_footage_is_refused_before_a_town_is_rendered(out, tmp_path, capsys):
+    frames = list(open_frames(Path("drive.mp4")))
+    with VideoWriter(tmp_path / "short.mp4", 12.0) as writer:
+        for frame in frames[:4]:
+            writer.add(frame)
+    assert main(["adapt", "short.mp4", "--out", "short", "--device", "cpu"]) == 2
+    assert not Path("short/.work/source").exists()
+    assert "short.mp4 is too short: 6 frames without a cut are needed" in capsys.readouterr().err
+
+
+def test_adapt_refuses_unusable_inputs(out, capsys):
+    Path("mine").mkdir()
+    Path("mine/thesis.txt").write_text("do not delete")
+    for words, sentence in (
+        ("drive.mp4 --out mine", "is not the result of an earlier `crossfade adapt`"),
+        ("absent.mp4 --out new", "there is nothing at"),
+        ("drive.mp4 --out new --minutes 0", "'0' is not a number above 0"),
+        ("drive.mp4 --out new --model mine", "is not a model folder"),
+        ("drive.mp4 --out mine --model mine", "--model and --out are the same folder"),
+        ("drive.mp4 --out new --teacher dinov2-bas", "if it is none of dinov2-small, dinov2-base, dinov2-large"),
+        ("drive.mp4 --out new --source absent", "--source"),
+        ("drive.mp4 --out new --labels absent", "--labels"),
+    ):
+        assert main(["adapt", *words.split()]) == 2
+        message = capsys.readouterr().err.strip()
+        assert sentence in message
+        assert "\n" not in message
+    assert Path("mine/thesis.txt").exists()
+    assert not Path("new").exists()

@@ -1,0 +1,214 @@
+"""`adapt`, `init` and the clone have one plan, and `dvc repro` trains the weights of `adapt`."""
+
+import os
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+from unittest.mock import Mock
+
+import numpy as np
+import pytest
+import torch
+from helpers.quick_adaptation import pan, write_video
+from helpers.small_adaptation import make_small, small_presets
+from helpers.tiny_sam import tiny_sam
+from helpers.tiny_siglip import tiny_siglip
+from helpers.toy_lines import draw_lines, write_source
+
+import crossfade as cf
+from crossfade.cli.main import main
+from crossfade.core.files import write_png
+from crossfade.data.label_space import load_label_space
+from crossfade.datasets.folder.index import find_files, footage_of
+from crossfade.models.weight_files import module_hash
+from crossfade.pipeline import train
+from crossfade.pipeline.adaptation import init_experiment, settings
+from crossfade.pipeline.adaptation.params import write_params
+from crossfade.pipeline.adaptation.settings import Given, resolve
+from crossfade.pipeline.adaptation.start import Start
+from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.presets import merged
+from crossfade.pipeline.config.schema import check_params, read_params
+from crossfade.pipeline.workspace import Workspace
+from crossfade.training.config import Runtime
+from tasks.warm import warm_python
+
+pytestmark = pytest.mark.slow
+
+SHAPE, RECIPE = (72, 96), "tuned_mean_teacher"
+ADAPT = ["adapt", "footage", "--source", "sim", "--out", "result", "--device", "cpu", "--workers", "1"]
+INIT = ["init", "mine", "--source", "sim", "--target", "footage"]
+
+
+@pytest.fixture(autouse=True)
+def here(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_source(Path("sim"), SHAPE)
+    Path("sim/classes.txt").write_text("background\nwire\n")
+
+
+def film(kind):
+    if kind == "stills":
+        for k in range(8):
+            write_png(Path(f"footage/{k}.png"), draw_lines(20 + k, SHAPE, light=0.8)[0])
+    else:
+        write_video("footage/a.mp4" if kind == "video" else "footage/a", pan(1, 24))
+
+
+def training(params, name):
+    """All that the stages read for a recipe, without the names of entries."""
+    recipe = params.recipe(name)
+    return {
+        "seeds": params.seeds,
+        "teachers": params.teachers,
+        "network": params.networks[recipe.network].model_dump(exclude={"pretraining", "optional"}),
+        "pretraining": params.pretraining_of(recipe.network),
+        "recipe": recipe.model_dump(exclude={"network", "training", "start"}),
+        "training": params.training_of(name),
+    }
+
+
+def whole(params, name):
+    """The same with the data and the memory. A project has the ids of the source's `table` in its label space."""
+    pair = params.pairs["own"]
+    target = params.data_sets[pair.target]
+    return training(params, name) | {
+        "pair": pair.model_dump(exclude={"target"}),
+        "classes": params.label_spaces,
+        "source": params.data_sets[pair.source].model_dump(exclude={"table"}),
+        "target": footage_of(target, find_files(target)) if target.kind == "folder" else target,
+        "flow": [params.optical_flow[each] for each in pair.data_sets],
+        "continued": [training(params, each.name) for each in params.continued],
+    }
+
+
+def plan_of_adapt(monkeypatch, *words):
+    monkeypatch.setattr("crossfade.pipeline.adaptation.steps.Work.teach", Mock(side_effect=KeyboardInterrupt))
+    main([*ADAPT, *words])
+    return read_params(Path("result/.work/params.yaml"))
+
+
+@pytest.mark.parametrize(
+    ("kind", "classes", "words", "lean"),
+    [
+        ("stills", "background wire", "", False),
+        ("stills", "road tree", "--budget gpu", True),
+        ("stills", "background wire", "--labels few", True),
+        ("video", "background wire", "--distill", True),
+        ("video", "road tree", "--labels few", False),
+        ("video", "background wire", "--budget gpu", False),
+        ("frames", "soil tree weed", "", True),
+        ("video", "background wire", "--budget gpu --distill", False),
+    ],
+)
+def test_the_plans_are_equal(kind, classes, words, lean, monkeypatch):
+    film(kind)
+    Path("sim/classes.txt").write_text(classes.replace(" ", "\n"))
+    write_png(Path("few/3.png" if kind == "stills" else "few/a_3.png"), draw_lines(0, SHAPE)[1])
+    assert main([*INIT, *words.split(), *["--lean"] * lean]) == 0
+    project, result = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch, *words.split())
+    assert whole(project, "detail_stcl") == whole(result, result.recipe_names[0])
+    adapted, control = map(project.training_of, ("detail_stcl", project.recipes["detail_stcl"].control))
+    assert control.steps == result.pretraining.training.steps + adapted.steps
+    assert (control.batch, control.crop, control.seed_offset) == (adapted.batch, adapted.crop, 1000)
+    networks = project.networks.keys() - {"small"}
+    assert ([*project.recipes] == ["detail_stcl", "detail_source"]) == (len(networks) == 1) == lean
+
+
+@pytest.mark.parametrize("kind", ["stills", "video", "frames", "splits"])
+def test_labels_for_scores_and_splits_change_only_the_targets_frames(kind, monkeypatch):
+    if kind == "splits":
+        write_video("footage/train", pan(1, 24))
+        write_video("footage/val", pan(2, 24))
+    else:
+        film(kind)
+    name = {"stills": "3", "video": "a_3", "frames": "a/003", "splits": "val/003"}[kind]
+    write_png(Path(f"scored/{name}.png"), draw_lines(0, SHAPE)[1])
+    assert main([*INIT, "--target-labels", "scored", "--lean"]) == 0
+    plans = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch)
+    project, result = (whole(each, each.recipe_names[0]) for each in plans)
+    assert [key for key in project if project[key] != result[key]] == ["target"]
+
+
+def test_the_street_model_helps_both_teachers_if_the_source_has_its_classes(monkeypatch):
+    film("stills")
+    Path("sim/classes.txt").write_text("\n".join(load_label_space("cityscapes19").classes))
+    monkeypatch.setattr("crossfade.pipeline.adaptation.start._has_dinov2", lambda: True)
+    monkeypatch.setattr("crossfade.evaluation.label_check.check_domains", lambda *_: [])
+    assert main(INIT) == 0
+    project, result = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch)
+    teacher = result.teachers["dinov2"].model_copy(update={"source_model": "street-lite0"})  # a result has a copy
+    assert training(project, "detail_stcl") == training(result, RECIPE) | {"teachers": {"dinov2": teacher}}
+
+
+@pytest.mark.parametrize(
+    ("kind", "words", "stage", "recipe"),
+    [
+        ("stills", ["--labels", "few"], "adapt@own-detail_stcl-0", "detail_stcl"),
+        ("video", [], "continue", "dinov2_memory"),
+    ],
+)
+def test_the_weights_are_equal(kind, words, stage, recipe, monkeypatch):
+    film(kind)
+    make_small(monkeypatch)
+    helpers = {"adapt": {"any_classes": {"teacher": {"names": str(tiny_siglip()), "regions": str(tiny_sam())}}}}
+    monkeypatch.setattr(settings, "read_presets", lambda: merged(small_presets(), helpers))
+    monkeypatch.setattr(init_experiment, "resolve", lambda given: resolve(replace(given, steps=3)))
+    write_png(Path("few/3.png"), 1 - draw_lines(23, SHAPE)[1])
+    Path("few/classes.txt").write_text("wire\nbackground\n")
+    assert main([*ADAPT, *words, "--steps", "3"]) == main([*INIT, *words, "--lean"]) == 0
+    variables = os.environ | {"CROSSFADE_DEVICE": "cpu", "CROSSFADE_WORKERS": "1", "CROSSFADE_TRACKING": "off"}
+    variables["OMP_NUM_THREADS"] = str(torch.get_num_threads())
+    with warm_python(variables) as warm:
+        variables["PATH"] = os.pathsep.join(map(str, (warm or "", Path(sys.executable).parent, variables["PATH"])))
+        subprocess.run(["dvc", "repro", stage], cwd="mine", env=variables, check=True)
+    folders = "result/models/adapted", f"mine/artifacts/models/own/{recipe}/seed-0", "result/models/source"
+    adapted, reproduced, pretrained = (module_hash(cf.load_model(each).network) for each in folders)
+    assert adapted == reproduced != pretrained
+
+
+def test_the_clone_has_the_plan_for_its_classes_and_its_size():
+    clone = check_params(experiment_text("street_dinov2"))
+    pair = clone.pairs["street"]
+    Path("sim/classes.txt").write_text("\n".join(pair.space.classes))
+    start = Start(pair.space, None, None, "dinov2-tuned", pair.size)
+    config = resolve(Given(["a.mp4"], start, pair.size, source="sim", source_labels=[np.zeros(pair.size, np.uint8)]))
+    assert training(clone, "detail_stcl") == training(write_params(Path(), config, 0), RECIPE)
+    assert check_params(experiment_text("street")).recipes.items() <= clone.recipes.items()
+
+
+def test_labels_that_join_the_images_later_are_scored_in_place():
+    film("stills")
+    assert main(INIT) == 0
+    write_png(Path("footage/labels/3.png"), draw_lines(0, SHAPE)[1])
+    target = read_params(Path("mine/params.yaml")).data_sets["target"]
+    assert footage_of(target, find_files(target)) is None
+
+
+@pytest.mark.parametrize("classes", ["background wire", "road tree"])
+def test_a_gpu_trains_the_baselines_as_long_as_the_default(classes):
+    film("stills")
+    Path("sim/classes.txt").write_text(classes.replace(" ", "\n"))
+    write_png(Path("scored/3.png"), draw_lines(0, SHAPE)[1])
+    assert main([*INIT, "--target-labels", "scored", "--budget", "gpu"]) == 0
+    params = read_params(Path("mine/params.yaml"))
+    trainings = [*map(params.training_of, ("detail_stcl", "dinov2_stcl", "self_training", "oracle"))]
+    assert {(each.steps, each.batch) for each in (*trainings, params.pretraining.training)} == {(4000, 8)}
+    assert params.training_of("source_only").steps == 0
+
+
+@pytest.mark.parametrize("budget", ["laptop", "gpu"])
+def test_a_gpu_with_the_budget_of_a_laptop_gets_a_warning(budget, monkeypatch, caplog, capsys):
+    film("stills")
+    assert main([*INIT, "--budget", budget]) == 0
+    assert ("give --budget gpu" in capsys.readouterr().out) == (budget == "laptop")
+    monkeypatch.chdir("mine")
+    monkeypatch.setattr(os, "execv", Mock())
+    for name in ("indexed_pair", "Run", "train_run"):
+        monkeypatch.setattr(train, name, Mock())
+    monkeypatch.setattr(train, "choose_device", torch.device)
+    for device, words in (("cpu", "--gpus=0"), ("cuda", "--on=slurm:partition=gpu")):
+        main(["run", words])
+        train.pretrain(Workspace(), read_params(), "own", "lite0", 0, Runtime(device=device))
+        assert caplog.text.count("was planned for a laptop") == 2 * (device == "cuda" and budget == "laptop")
