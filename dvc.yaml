@@ -133,6 +133,7 @@ stages:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}
     outs:
       - artifacts/models/${item.pair}/${item.recipe}/seed-${item.seed}
+      - artifacts/trained/${item.pair}/seed-${item.seed}/${item.recipe}.json   # identifies the model, for `continue`
     meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true}
 
   evaluate:
@@ -152,17 +153,24 @@ stages:
           cache: false
     meta: {gpu: 1, memory: 8}
 
+  # DVC cannot look up a continued recipe's `start`, so these two follow the notes of all recipes. They keep their outputs
+  # if the model that they read has not changed.
   continue:
     matrix: {pair: "${pairs}", recipe: "${continued}", seed: "${seeds}"}
     cmd: python -m stages.adapt
-    params: ["pairs.${item.pair}", networks, adaptation, continued]   # all of `continued`, because a matrix over a list names stages by number
+    params:
+      - pairs.${item.pair}
+      - networks
+      - adaptation
+      - continued.${item.recipe}
+      - artifacts/versions.json: ["continued.${item.recipe}"]   # the initial weights of a network that it states in place
     deps:
       - artifacts/pairs/${item.pair}
       - artifacts/pretrained/${item.pair}/seed-${item.seed}
-      - artifacts/models/${item.pair}/${item.recipe.start}/seed-${item.seed}
+      - artifacts/trained/${item.pair}/seed-${item.seed}
     outs:
-      - artifacts/models/${item.pair}/${item.recipe.name}/seed-${item.seed}
-    meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true, pair: "${item.pair}", recipe: "${item.recipe.name}", seed: "${item.seed}"}
+      - artifacts/models/${item.pair}/${item.recipe}/seed-${item.seed}
+    meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true, pair: "${item.pair}", recipe: "${item.recipe}", seed: "${item.seed}"}
 
   evaluate_continued:
     matrix: {pair: "${pairs}", recipe: "${continued}", seed: "${seeds}"}
@@ -171,16 +179,16 @@ stages:
     deps:
       - artifacts/pairs/${item.pair}
       - artifacts/pretrained/${item.pair}/seed-${item.seed}
-      - artifacts/models/${item.pair}/${item.recipe.start}/seed-${item.seed}
-      - artifacts/models/${item.pair}/${item.recipe.name}/seed-${item.seed}
+      - artifacts/trained/${item.pair}/seed-${item.seed}
+      - artifacts/models/${item.pair}/${item.recipe}/seed-${item.seed}
     outs:
-      - artifacts/evaluations/${item.pair}/${item.recipe.name}/seed-${item.seed}
-      - artifacts/metrics/${item.pair}/${item.recipe.name}/seed-${item.seed}.json:
+      - artifacts/evaluations/${item.pair}/${item.recipe}/seed-${item.seed}
+      - artifacts/metrics/${item.pair}/${item.recipe}/seed-${item.seed}.json:
           cache: false
     metrics:   # for dvc metrics show
-      - artifacts/scores/${item.pair}/${item.recipe.name}/seed-${item.seed}.json:
+      - artifacts/scores/${item.pair}/${item.recipe}/seed-${item.seed}.json:
           cache: false
-    meta: {gpu: 1, memory: 8, pair: "${item.pair}", recipe: "${item.recipe.name}", seed: "${item.seed}"}
+    meta: {gpu: 1, memory: 8, pair: "${item.pair}", recipe: "${item.recipe}", seed: "${item.seed}"}
 
   compare:
     matrix: {pair: "${pairs}"}

@@ -48,7 +48,7 @@ def has_downloads() -> bool:
 
 def without_teacher(experiment: str) -> str:
     """Remove all that needs DINOv2 from the text of the experiment."""
-    values = yaml.safe_load(experiment) | {"continued": []}
+    values = yaml.safe_load(experiment) | {"continued": {}}
     for section in ("networks", "teachers", "recipes"):
         values[section] = {name: entry for name, entry in values[section].items() if not name.startswith(ON_DINOV2)}
     return yaml.safe_dump(values, sort_keys=False, default_flow_style=None)

@@ -18,11 +18,28 @@ optical_flow:
 networks:
   lite0: {kind: deeplab, encoder: tf_efficientnet_lite0, pretrained: true, output_stride: 32, skips: [16, 8, 4], channels: 96}
   dinov2_small:        # a head on a frozen DINOv2, and a branch on the pixels
-    preset: dinov2_detail
-    pretraining: {training: &short {steps: 150, crop: [128, 128]}}
+    kind: detailed_vit
+    encoder: vit_small_patch14_dinov2
+    pretraining:
+      method: &on_source
+        name: supervised
+        rare_classes: {temperature: 0.1, uniform: 0.5}
+        class_balance: 0.25
+        aux_weight: 0.5
+        dice_weight: 1.0
+        geometric: {scale: [0.9, 1.4]}
+        photometric: &source_colors {brightness: 0.5, contrast: 0.5, saturation: 0.6, gamma: 0.5, noise: 0.02, blur_sigma: [0.3, 1.2]}
+      training: &detail_training
+        steps: 150
+        batch: 2
+        crop: [128, 128]
+        balanced_crop: true
+        keep_aspect: true
+        precision: fastest
+        optimizer: &muon {name: muon, lr: 2.0e-3, encoder_multiplier: 0.005, head_multiplier: 1.0, frozen_stride: 0, warmup: 10, clip_norm: 0.0}
 
 teachers:
-  dinov2: {preset: dinov2_names, towns: 0, size: [288, 384], frames: 12, source_frames: 12}
+  dinov2: {preset: dinov2_names, size: [288, 384], frames: 12, source_frames: 12}
 
 pretraining:
   method: {name: supervised, domain: source}
@@ -59,10 +76,39 @@ recipes:
     control: source_longer
     method: {guards: {start_share: 0.0}}
     training: {optimizer: {lr: 1.0e-3}}
-  detail_source: {preset: detail_source, network: dinov2_small, training: *short}   # the control of the next one
-  detail_stcl: {preset: detail_stcl, network: dinov2_small, training: *short}       # the student with a frozen encoder
+  detail_stcl:         # the student with a frozen encoder
+    network: dinov2_small
+    steady: true
+    method:
+      name: stcl
+      teacher: {kind: pseudo_labels, name: dinov2, class_balance: 0.25, deploy: student}
+      labels: {weighting: none}
+      whole_frames: 1.0  # every step trains on the unmixed target,
+      alternate: true    # and on one of the two mixed domains in turn
+      source_weight: 0.0
+      rare_classes: {temperature: 0.1, uniform: 0.5}
+      class_balance: 0.25
+      aux_weight: 0.5
+      dice_weight: 1.0
+      mixing: {directions: [S->S, S->T], long_tail: 0}
+      feature_blend: {level: "off"}
+      alignment: {kind: "off"}
+      color_transfer_probability: 0.0
+      augment: by_domain
+      source_geometric: {scale: [0.9, 1.4]}
+      source_photometric: *source_colors
+      mix_photometric: {brightness: 0.2, contrast: 0.2, saturation: 0.2, hue: 0.02, gamma: 0.1, grayscale: 0.0, blur: 0.0, noise: 0.0}
+      batch_norm: &fixed {statistics: source, student: fixed}
+    training:
+      <<: *detail_training
+      optimizer: &slower {<<: *muon, lr: 1.0e-3, encoder_multiplier: 0.01}
+  detail_source:       # its control
+    network: dinov2_small
+    steady: true
+    method: {<<: *on_source, batch_norm: *fixed}
+    training: {<<: *detail_training, optimizer: *slower, seed_offset: 1000}   # other crops than those of the pretraining
 
-continued: []
+continued: {}
 
 label_spaces:
   fruit:

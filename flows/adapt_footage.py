@@ -81,7 +81,7 @@ def _params() -> dict[str, Any]:
 def _check_registered(parser: argparse.ArgumentParser, recipe: str, seed: int) -> None:
     """Exit with an error unless params.yaml has the recipe and the seed of the model that is to be registered."""
     params = _params()
-    recipes = [*params["recipes"], *(continued["name"] for continued in params["continued"])]
+    recipes = [*params["recipes"], *params["continued"]]
     if recipe not in recipes:
         parser.exit(2, f"error: --recipe {recipe} is not a recipe of params.yaml: choose one of {', '.join(recipes)}\n")
     if seed not in params["seeds"]:

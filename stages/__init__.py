@@ -140,7 +140,7 @@ def load(options: argparse.Namespace) -> "Params":
         name = vars(options).get(option)
         known = [*vars(params).get(section, [])]
         if option == "recipe":
-            known += [recipe.name for recipe in vars(params).get("continued", [])]
+            known += params.continued
         if name is not None and known and name not in known:
             raise unknown_name(f"{option} (--{option.replace('_', '-')})", name, known)
     return params

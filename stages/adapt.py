@@ -1,6 +1,7 @@
 """Adapt a source model to a pair's target domain with a recipe → artifacts/models/<pair>/<recipe>/seed-<n>/."""
 
 from crossfade.pipeline.train import adapt, is_newer_than_its_start
+from crossfade.pipeline.unrecorded_results import note_training
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, restore_outputs, run, runtime
 from stages.duration import announce_time
@@ -17,6 +18,8 @@ def main() -> None:
     check_needs(model, options.device)
     announce_time(options.device)
     folder = adapt(place, params, options.pair, options.recipe, options.seed, runtime(options), keep)
+    if options.recipe not in params.continued:
+        note_training(place, options.pair, options.recipe, options.seed)
     print(f"model: {folder}")
 
 

@@ -47,14 +47,9 @@ PARAMS = {
     "pretraining": {"method": {"name": "supervised", "domain": "source"}, "training": {"steps": 12, "batch": 2}},
     "adaptation": {"steps": 10, "batch": 2},
     "recipes": {"stcl": {"network": "tiny", "temporal": "fusion", "method": {"name": "stcl", "batch_norm": ONE_BATCH}}},
-    "continued": [
-        {
-            "name": "longer",
-            "start": "stcl",
-            "network": "tiny",
-            "method": {"name": "self_training", "batch_norm": ONE_BATCH},
-        }
-    ],
+    "continued": {
+        "longer": {"start": "stcl", "network": "tiny", "method": {"name": "self_training", "batch_norm": ONE_BATCH}}
+    },
 }
 
 SMALLEST = PARAMS | {
@@ -183,7 +178,7 @@ def test_every_stage_runs_one_command():
 @pytest.mark.timeout(1500)
 def test_the_whole_graph(clone, request):
     cold = partial(call, clone, "python", "-m")
-    write(clone, SMALLEST | {"continued": []})
+    write(clone, SMALLEST | {"continued": {}})
     finished = "artifacts/checkpoints/pretrain/*/*/*/finished-*.json"
     kill_repro(clone, lambda: [*clone.glob(finished)])  # DVC has not recorded the model yet
     assert "resumed at step 3 of 3" in cold("dvc", "repro", "evaluate@street-stcl-0")
@@ -206,7 +201,7 @@ def test_the_whole_graph(clone, request):
     # Prefect runs exactly what is missing; after that DVC finds nothing to do.
     write(clone, SMALLEST)
     flow = cold("flows.benchmark", "--workers", "2")
-    assert ran(flow) == {"continue@street-recipe0-0", "evaluate_continued@street-recipe0-0", "compare@street"}
+    assert ran(flow) == {"continue@street-longer-0", "evaluate_continued@street-longer-0", "compare@street"}
     assert "Traceback" not in flow
     assert changed(clone) == set()
     adapted = [(f"{name} seed-0", "FINISHED", True) for name in ("longer", "stcl")]
@@ -219,9 +214,9 @@ def test_the_whole_graph(clone, request):
 
     # A changed number reruns exactly what depends on it.
     edited = json.loads(json.dumps(SMALLEST))
-    edited["continued"][0]["method"]["source_weight"] = 0.5
+    edited["continued"]["longer"]["method"]["source_weight"] = 0.5
     write(clone, edited)
-    assert changed(clone) == {"continue@street-recipe0-0", "compare@street"}  # the evaluation follows a new model
+    assert changed(clone) == {"continue@street-longer-0", "compare@street"}  # the evaluation follows a new model
     write(clone, SMALLEST)
 
     # So far, DVC has started its stages as it does for a user. From here on, they are spared the imports.
@@ -247,7 +242,7 @@ def test_the_whole_graph(clone, request):
     write(clone, edited)
     assert "adapt@street-stcl-0" in changed(clone)
     python("crossfade.cli.main", "train", "--pair", "street", "--recipe", "stcl")
-    readers = {"evaluate@street-stcl-0", "continue@street-recipe0-0", "evaluate_continued@street-recipe0-0"}
+    readers = {"evaluate@street-stcl-0", "continue@street-longer-0", "evaluate_continued@street-longer-0"}
     assert changed(clone) == readers | {"compare@street"}
 
     # A teacher has stages and a run of its own, between the pretraining and its student.

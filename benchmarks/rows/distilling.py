@@ -52,7 +52,7 @@ class Variant:
 
     def applied(self, params: str) -> str:
         values = yaml.safe_load(params)
-        (recipe,) = (each for each in values["continued"] if each["name"] == DISTILLED)
+        recipe = values["continued"][DISTILLED]
         training, offline = recipe["training"], recipe["method"]["distillation"]["teacher"]["offline"]
         training["steps"] = round(self.steps * training["steps"])
         offline["frames"] = round(self.frames * offline["frames"])

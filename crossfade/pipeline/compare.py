@@ -32,7 +32,7 @@ def read_comparison(workspace: Workspace, params: Params, name: str) -> Comparis
     return replace(
         comparison,
         size=pair.size,
-        own_sizes={recipe.name: recipe.size for recipe in params.continued if recipe.size},
+        own_sizes={key: recipe.size for key, recipe in params.continued.items() if recipe.size},
         controls={key: control for key, recipe in recipes.items() if (control := _control(params, recipe))},
         networks={key: recipe.network for key, recipe in recipes.items()},
     )

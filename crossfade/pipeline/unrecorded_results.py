@@ -14,10 +14,11 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from itertools import product
 from pathlib import Path
 
 from crossfade.core.errors import UserError
-from crossfade.core.files import read_json, write_json
+from crossfade.core.files import read_json, read_note, sha256, write_json
 from crossfade.pipeline.config.schema import FILE, Params, read_params
 from crossfade.pipeline.dvc_lock import recorded_stages
 from crossfade.pipeline.versions import update_versions
@@ -41,6 +42,9 @@ def entered_into_graph(workspace: Workspace, params: Params) -> Iterator[list[Pa
         return
     update_versions(workspace)
     yield made
+    for pair, recipe, seed in product(params.pairs, params.recipes, params.seeds):
+        if workspace.model(pair, recipe, seed) in made:
+            made.append(note_training(workspace, pair, recipe, seed))
     lock = workspace.root / "dvc.lock"
     recorded = lock.stat().st_mtime if lock.is_file() else 0.0
     new = [str(folder.relative_to(workspace.root)) for folder in made if folder.stat().st_mtime > recorded]
@@ -56,6 +60,15 @@ def entered_into_graph(workspace: Workspace, params: Params) -> Iterator[list[Pa
     if done.returncode:
         reason = (done.stderr.strip().splitlines() or ["no message"])[-1]
         _log.warning("DVC could not record these results (%s): dvc repro will recompute them", reason)
+
+
+def note_training(workspace: Workspace, pair: str, recipe: str, seed: int) -> Path:
+    """Write the note on a recipe's model that its stage declares, unless it is up to date, and return its path."""
+    note = workspace.trained(pair, recipe, seed)
+    content = {file.name: sha256(file) for file in sorted(workspace.model(pair, recipe, seed).glob("*.json"))}
+    if read_note(note) != content:
+        write_json(note, content)
+    return note
 
 
 def keep_until_recorded(workspace: Workspace, checkpoints: Path, fingerprint: str, model: Path) -> None:

@@ -74,6 +74,9 @@ def update_versions(workspace: Workspace) -> bool:
         ),
         "networks": {name: _network_version(network, workspace) for name, network in params.networks.items()},
     }
+    if params.continued:
+        own = {name: recipe.own_network for name, recipe in params.continued.items()}
+        now["continued"] = {name: _network_version(each, workspace) if each else "none" for name, each in own.items()}
     if params.teachers:
         now["teachers"] = {name: teacher_version(config, workspace) for name, config in params.teachers.items()}
         now["code"] = {"voting": name_of("voting", VOTING)}

@@ -63,7 +63,7 @@ class Workspace:
         """Return any entries of a section of params.yaml by name, as written, for a stage that does not declare it."""
         file = self.root / FILE
         entries = parse(read_text(file)).get(section) if file.is_file() else None
-        return {each["name"]: each for each in entries} if isinstance(entries, list) else dict(entries or {})
+        return dict(entries or {})
 
     def data(self, data_set: str) -> Path:
         """Return a prepared data set's folder, with its manifest and any rendered or extracted frames."""
@@ -107,6 +107,10 @@ class Workspace:
     def model(self, pair: str, recipe: str, seed: int) -> Path:
         """Return the folder of an adapted model."""
         return self.artifacts / "models" / pair / recipe / f"seed-{seed}"
+
+    def trained(self, pair: str, recipe: str, seed: int) -> Path:
+        """Return the note that identifies a recipe's model; continued recipes depend on the folder of these notes."""
+        return self.artifacts / "trained" / pair / f"seed-{seed}" / f"{recipe}.json"
 
     def without_labels(self, pair: str, recipe: str, seed: int) -> Path:
         """Return the folder in the cache that keeps an adapted model as it was before its fine-tuning."""

@@ -85,7 +85,7 @@ def test_a_packed_data_set_is_only_needed_where_the_flow_starts(clone, tmp_path)
         "data_sets": {"plain": PARAMS["data_sets"]["plain"], "camvid": {"kind": "camvid", "pack": True}},
         "optical_flow": {"plain": {"estimator": "exact"}, "camvid": {"estimator": "dis", "max_gap": 0.1}},
         "recipes": {"self_training": recipe},
-        "continued": [],
+        "continued": {},
     }
     write(head, PARAMS | changed)
     (machine,) = copies(head, 1)

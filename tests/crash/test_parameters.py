@@ -36,8 +36,8 @@ def base() -> dict[str, Any]:
     raw["data_sets"]["footage"] = {"kind": "footage", "rate": 12.0, "clip_frames": 12, "clips": 40, "still": 0.1}
     raw["optical_flow"]["footage"] = {"estimator": "dis", "preset": "medium", "spans": [1, 2], "max_gap": 0.25}
     teacher = {"decay": 0.9}
-    longer = {"name": "longer", "start": "stcl", "network": "lite0", "method": {"name": "mic", "teacher": teacher}}
-    return raw | {"continued": [longer | {"training": {"steps": 5, "accumulate": 2, "precision": "bf16"}}]}
+    longer = {"start": "stcl", "network": "lite0", "method": {"name": "mic", "teacher": teacher}}
+    return raw | {"continued": {"longer": longer | {"training": {"steps": 5, "accumulate": 2, "precision": "bf16"}}}}
 
 
 def keys(value: Any, above: Key = ()) -> Iterator[Key]:

@@ -59,7 +59,7 @@ pytestmark = [
 @pytest.fixture(scope="module")
 def project(clone):
     """The smallest graph, which saves every few steps and notes each of them."""
-    write(clone, PARAMS | {"recipes": {"stcl": PARAMS["recipes"]["stcl"]}, "continued": []})
+    write(clone, PARAMS | {"recipes": {"stcl": PARAMS["recipes"]["stcl"]}, "continued": {}})
     stages = clone / "stages/__init__.py"
     assert OPTION in stages.read_text("utf-8")
     stages.write_text(stages.read_text("utf-8").replace(OPTION, OPTION.replace("100", str(OFTEN))) + NOTE, "utf-8")

@@ -21,7 +21,7 @@ POINTS = {
 @pytest.mark.timeout(0)
 @pytest.mark.skipif(not WHOLE, reason="takes minutes: make crash")
 def test_kills_between_two_stages(clone):
-    write(clone, PARAMS | {"recipes": {"stcl": PARAMS["recipes"]["stcl"]}, "continued": []})
+    write(clone, PARAMS | {"recipes": {"stcl": PARAMS["recipes"]["stcl"]}, "continued": {}})
     printed = {point: kill_repro(clone, lambda p=pattern: [*clone.glob(p)])[1] for point, pattern in POINTS.items()}
     printed["end"] = call(clone, "dvc", "repro")
     assert not [point for point, text in printed.items() if "Traceback" in text]

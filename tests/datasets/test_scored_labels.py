@@ -152,7 +152,7 @@ def test_the_oracle_gets_a_model_that_is_scored_on_the_labels_it_has_not_learned
     raw["networks"]["lite0"] = {"preset": "mobilenet", "encoder": "test_efficientnet", "pretrained": False}
     raw["pretraining"]["training"] = raw["adaptation"] = {"steps": 1, "batch": 2}
     raw["recipes"] = {name: raw["recipes"][name] for name in ("source_only", "oracle")}
-    raw["continued"] = [raw["recipes"]["source_only"] | {"name": "heir", "start": "oracle"}]
+    raw["continued"] = {"heir": raw["recipes"]["source_only"] | {"start": "oracle"}}
     del raw["networks"]["dinov2_small"]
     Path("params.yaml").write_text(yaml.safe_dump(raw))
     place, params = Workspace(), read_params()

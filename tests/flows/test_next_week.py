@@ -38,7 +38,7 @@ def shrink(file):
     recipes = {name: params["recipes"][name] for name in ("source_only", "dinov2_stcl")}
     recipes["dinov2_stcl"]["training"]["steps"] = 2
     teacher = TEACHER | {"head": {"source_steps": 10, "target_steps": 1, "batch": 16}}
-    params |= {"networks": {"lite0": NETWORK}, "teachers": {"dinov2": teacher}, "recipes": recipes, "continued": []}
+    params |= {"networks": {"lite0": NETWORK}, "teachers": {"dinov2": teacher}, "recipes": recipes, "continued": {}}
     for training in (params["pretraining"]["training"], params["adaptation"]):
         training |= {"steps": 2, "batch": 2, "crop": [48, 48]}
     file.write_text(yaml.safe_dump(params, sort_keys=False))

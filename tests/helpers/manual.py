@@ -49,7 +49,7 @@ PARAMS: dict[str, Any] = {
         },
         "self_training": {"network": "tiny", "method": METHOD},
     },
-    "continued": [],
+    "continued": {},
 }
 
 

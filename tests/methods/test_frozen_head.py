@@ -62,12 +62,12 @@ def test_another_network_is_refused():
         build_method("frozen_head", toy_video("none"), [*CLASSES, "fifth"])
 
 
-def experiment(network, *continued):
+def experiment(network, **continued):
     teacher = {"preset": "dinov2_names", "names": None, "regions": None, "towns": 0, "size": [48, 64], "frames": 2}
     teacher |= {"encoder": "test_vit", "pretrained": False, "head": {"source_steps": 2, "target_steps": 1, "batch": 16}}
     recipe = {"preset": "dinov2_head", "network": "frozen", "method": {"steps": 3}}
     sections = {"networks": {"frozen": network}, "teachers": {"dinov2": teacher}, "recipes": {"dinov2_head": recipe}}
-    return yaml.safe_dump(TOWNS | sections | {"continued": list(continued)})
+    return yaml.safe_dump(TOWNS | sections | {"continued": continued})
 
 
 def test_a_project_pretrains_and_adapts_the_head(tmp_path, capsys):
@@ -83,8 +83,8 @@ def test_a_project_pretrains_and_adapts_the_head(tmp_path, capsys):
 @pytest.mark.parametrize("is_video", [True, False])
 def test_a_project_adds_a_memory_to_the_head_unless_it_has_photos(tmp_path, monkeypatch, is_video):
     monkeypatch.setattr("crossfade.inference.motion._edge_error", lambda *_: 0.0 if is_video else 0.7)
-    memory = {"name": "fast", "preset": "dinov2_memory", "start": "dinov2_head", "network": "frozen"}
-    (tmp_path / "params.yaml").write_text(experiment(NETWORK, memory | {"method": {"steps": 2, "clips": 2}}))
+    memory = {"preset": "dinov2_memory", "start": "dinov2_head", "network": "frozen"}
+    (tmp_path / "params.yaml").write_text(experiment(NETWORK, fast=memory | {"method": {"steps": 2, "clips": 2}}))
     workspace, params = Workspace(tmp_path), read_params(tmp_path / "params.yaml")
     folder = train_recipe(workspace, params, "town", "fast", 0, Runtime(device="cpu"))
     said = score(workspace, params, "town", "fast", 0)

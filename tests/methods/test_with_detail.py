@@ -99,12 +99,12 @@ def test_frozen_layers_compute_in_int8_and_those_after_them_learn():
 def experiment(network, recipe, **more):
     teacher = {"preset": "dinov2_names", "names": None, "regions": None, "towns": 0, "size": [48, 64], "frames": 2}
     teacher |= {"encoder": "test_vit", "pretrained": False, "head": {"source_steps": 2, "target_steps": 1, "batch": 16}}
-    memory = {"name": "fast", "preset": "dinov2_memory", "start": "own", "network": "fine", "method": {"steps": 2}}
+    memory = {"preset": "dinov2_memory", "start": "own", "network": "fine", "method": {"steps": 2}}
     sections = {
         "networks": {"fine": {"preset": network, **TINY, "shrink": 1.5, "pretraining": {"training": SHORT}} | more},
         "teachers": {"dinov2": teacher},
         "recipes": {"own": {"network": "fine", "training": SHORT, **recipe}},
-        "continued": [] if "temporal" in recipe else [memory],
+        "continued": {} if "temporal" in recipe else {"fast": memory},
     }
     return yaml.safe_dump(TOWNS | sections)
 

@@ -31,14 +31,14 @@ pytestmark = pytest.mark.slow
 
 OFFLINE = SELF_TRAINING | {"teacher": {"kind": "frozen", "offline": {}}, "source_weight": 0.0}
 RECIPES = {"first": {"network": "small", "method": OFFLINE}}
-SECOND = {"name": "second", "start": "first", "network": "small", "method": OFFLINE}
+SECOND = {"start": "first", "network": "small", "method": OFFLINE}
 PLAIN = OfflineConfig(scales=(1.0,), spatial_prior=0.0, islands=0.0)
 
 
 @pytest.fixture(scope="module")
 def project(tmp_path_factory):
     workspace = Workspace(tmp_path_factory.mktemp("project"))
-    params = check_params(yaml.safe_dump(TOWNS | {"recipes": RECIPES, "continued": [SECOND]}))
+    params = check_params(yaml.safe_dump(TOWNS | {"recipes": RECIPES, "continued": {"second": SECOND}}))
     prepare_pair(workspace, params, "town")
     return workspace, params
 

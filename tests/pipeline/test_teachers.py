@@ -38,10 +38,10 @@ PARAMS = TOWNS | {
         },
         "by_labels": {"network": "small", "method": SELF_TRAINING | {"teacher": {"kind": "labels", "folder": "mine"}}},
     },
-    "continued": [
-        {"name": "student", "start": "adapted", "network": "small", "method": SELF_TRAINING | {"teacher": "recipe"}},
-        {"name": "distilled", "start": "adapted", "network": "small", "method": ETC},
-    ],
+    "continued": {
+        "student": {"start": "adapted", "network": "small", "method": SELF_TRAINING | {"teacher": "recipe"}},
+        "distilled": {"start": "adapted", "network": "small", "method": ETC},
+    },
 }
 
 
@@ -159,4 +159,4 @@ def test_label_images_of_another_model_teach(project, monkeypatch):
 def test_a_recipe_that_is_taught_by_another_comes_after_it():
     recipes = PARAMS["recipes"] | {"student": {"network": "small", "method": SELF_TRAINING | {"teacher": "recipe"}}}
     with pytest.raises(UserError, match=r"recipes\.student\.method: .* move this recipe to `continued`"):
-        check_params(yaml.safe_dump(PARAMS | {"recipes": recipes, "continued": []}))
+        check_params(yaml.safe_dump(PARAMS | {"recipes": recipes, "continued": {}}))

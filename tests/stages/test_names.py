@@ -36,7 +36,7 @@ def write(folder, name):
     for section in ("data_sets", "optical_flow"):
         raw[section] = {name: raw[section]["street_plain"]}
     raw |= {"pairs": {name: raw["pairs"]["street"] | {"source": name, "target": name}}, "seeds": [name]}
-    raw |= {"recipes": {name: recipe}, "continued": [recipe | {"name": f"b{name}", "start": name}]}
+    raw |= {"recipes": {name: recipe}, "continued": {f"b{name}": recipe | {"start": name}}}
     (folder / "params.yaml").write_text(yaml.safe_dump(raw), "utf-8")
 
 

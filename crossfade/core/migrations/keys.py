@@ -104,7 +104,7 @@ STAGES = {"motion": "optical_flow"}
 SRUN = {"-A": "account", "-c": "cpus-per-task", "-p": "partition", "-q": "qos", "-t": "time"}
 """Short options of srun, which `--launch` may have, and the long ones that `--on slurm:` takes."""
 
-NAMED = ("pairs", "data_sets", "optical_flow", "networks", "recipes")
+NAMED = ("pairs", "data_sets", "optical_flow", "networks", "recipes", "continued")
 """Sections of params.yaml whose own keys are names that the user has chosen."""
 
 KINDS = (

@@ -124,7 +124,7 @@ def sections_of(config: AdaptConfig, seed: int, network: str = NETWORK, target: 
         "pretraining": _given(config.pretraining) if config.pretraining else untrained,
         "adaptation": _given(config.training),
         "recipes": {config.recipe: recipe},
-        "continued": continued,
+        "continued": {each.pop("name"): each for each in continued},
         "label_spaces": {OWN: listed(space)} if space.name == OWN else {},
     }
 

@@ -45,9 +45,9 @@ def project_text(
         ADAPTED: shortened(recipe, "recipes", config.recipe, SHOWN),
         CONTROL: shortened({"network": name, "training": _of_control(config)}, "recipes", TUNED_CONTROL, SHOWN),
     }
-    for k, each in enumerate(sections["continued"]):
+    for k, each in sections["continued"].items():
         after = {"start": ADAPTED, "training": each.get("training", sections["adaptation"])}
-        sections["continued"][k] = shortened(each | after, "recipes", each["name"], SHOWN if "training" in each else ())
+        sections["continued"][k] = shortened(each | after, "recipes", k, SHOWN if "training" in each else ())
     teacher, kind = sections["teachers"][TEACHER], "dinov2_names"
     if config.teacher.source_model:
         teacher["source_model"], kind = STUDENTS[LITE].for_streets, "dinov2"

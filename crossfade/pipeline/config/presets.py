@@ -32,8 +32,10 @@ def with_presets(raw: Mapping[str, Any]) -> dict[str, Any]:
         entries = raw.get(section)
         if isinstance(entries, dict):
             result[section] = {name: _resolved(entry, kind, f"{section}.{name}") for name, entry in entries.items()}
-        elif isinstance(entries, list):
-            result[section] = [_resolved(entry, kind, f"{section}[{k}]") for k, entry in enumerate(entries)]
+    for name, entry in result["continued"].items() if isinstance(result.get("continued"), dict) else ():
+        if isinstance(entry, dict) and "network" in entry:
+            network = _resolved(entry["network"], "networks", f"continued.{name}.network")
+            result["continued"][name] = entry | {"network": network}
     return result
 
 

@@ -15,6 +15,7 @@ from pydantic import (
     PositiveInt,
     PrivateAttr,
     SerializeAsAny,
+    ValidatorFunctionWrapHandler,
     WrapValidator,
     field_validator,
     model_validator,
@@ -43,11 +44,10 @@ from crossfade.models.temporal import TemporalModuleConfig
 from crossfade.models.temporal.base import TemporalModule
 from crossfade.pipeline.config.copies import with_originals
 from crossfade.pipeline.config.extensions import import_extensions
-from crossfade.pipeline.config.method_keys import with_fitting_methods
 from crossfade.pipeline.config.paths import FILE as PATHS
 from crossfade.pipeline.config.paths import NO_SOURCE as NO_SOURCE
 from crossfade.pipeline.config.paths import Paths, read_paths, with_path
-from crossfade.pipeline.config.presets import merged
+from crossfade.pipeline.config.presets import merged, with_presets
 from crossfade.pipeline.config.students import CONTROL
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.config import TeacherOptions
@@ -259,6 +259,16 @@ class Recipe(_Section):
     steady: bool = False
     control: str | None = Field(default=None, repr=False, exclude=True)  # a recipe's dump identifies its training
     fine_tuning: float = Field(default=0.0, ge=0.0, repr=False, exclude=True)
+    _own_network: Network | None = PrivateAttr(None)
+
+    @property
+    def own_network(self) -> Network | None:
+        """Return the network that a continued recipe states in place; `network` is then the recipe's name."""
+        return self._own_network
+
+
+class _InPlace(BaseModel):
+    network: Network
 
 
 class Continued(Recipe):
@@ -268,7 +278,9 @@ class Continued(Recipe):
     statistics of the final model are estimated again.
 
     Attributes:
-        name: the recipe's name.
+        name: the recipe's key in `continued`; it is not written in the entry.
+        network: a key of `networks`. If `start` is the teacher, it may instead be a mapping like an entry of that
+            section: such a network is not pretrained, and starts from its initial weights.
         start: the key in `recipes` whose model (of the same pair and seed) provides the initial weights. This recipe's
             `temporal` replaces that model's temporal module. With a teacher of kind "recipe", that model is the teacher
             instead, and training starts from the source model.
@@ -279,6 +291,15 @@ class Continued(Recipe):
     name: str
     start: str
     size: tuple[PositiveInt, PositiveInt] | None = Field(default=None, repr=False)
+
+    @model_validator(mode="wrap")
+    @classmethod
+    def _network_in_place(cls, given: Any, validate: ValidatorFunctionWrapHandler) -> Any:
+        if not isinstance(given, Mapping) or not isinstance(given.get("network"), Mapping):
+            return validate(given)
+        recipe = validate({**given, "network": given.get("name")})
+        recipe._own_network = _InPlace(network=given["network"]).network
+        return recipe
 
     @property
     def continues(self) -> bool:
@@ -295,7 +316,7 @@ class Params(_Section):
         pairs, data_sets, optical_flow, networks, recipes: the entries of these sections, by name.
         pretraining: the supervised training of all networks on the source.
         adaptation: the training hyperparameters of all recipes, unless they override them.
-        continued: recipes that start from another one's model.
+        continued: recipes that start from another one's model, by name.
         extensions: the user's Python modules that add methods, networks, teachers, kinds of data sets or metrics, found
             in the project's folder or among installed packages.
         label_spaces: user-defined class lists, by names that pairs refer to.
@@ -311,7 +332,7 @@ class Params(_Section):
     pretraining: Pretraining
     adaptation: TrainingConfig
     recipes: dict[str, Recipe]
-    continued: list[Continued] = Field(default_factory=list)
+    continued: dict[str, Continued] = Field(default_factory=dict)
     extensions: list[str] = Field(default_factory=list)
     label_spaces: dict[str, ClassList] = Field(default_factory=dict)
     teachers: dict[str, AnyTeacher] = Field(default_factory=dict)
@@ -324,14 +345,31 @@ class Params(_Section):
             raise ValueError("a seed occurs twice")
         return seeds
 
+    @field_validator("continued", mode="before")
+    @classmethod
+    def _named_by_keys(cls, entries: Any) -> Any:
+        if not isinstance(entries, Mapping):
+            return entries
+        for name, entry in entries.items():
+            if isinstance(entry, Mapping) and entry.get("name", name) != name:
+                raise ValueError(f"the recipe '{name}' is named by its key: remove its `name`")
+        return {name: {"name": name, **each} if isinstance(each, Mapping) else each for name, each in entries.items()}
+
     @property
     def recipe_names(self) -> list[str]:
         """Return the names of all recipes, with those of `continued` last."""
-        return [*self.recipes, *(recipe.name for recipe in self.continued)]
+        return [*self.recipes, *self.continued]
 
     def recipe(self, name: str) -> Recipe:
         """Return the recipe with this name, from `recipes` or `continued`."""
-        return next((recipe for recipe in self.continued if recipe.name == name), None) or self.recipes[name]
+        return self.continued.get(name) or self.recipes[name]
+
+    def network_of(self, recipe_name: str) -> Network:
+        """Return a recipe's network: the one that it states in place, or its entry of `networks`."""
+        return self._network(self.recipe(recipe_name))
+
+    def _network(self, recipe: Recipe) -> Network:
+        return recipe.own_network or self.networks[recipe.network]
 
     def pretraining_of(self, network: str) -> tuple[MethodConfig, TrainingConfig]:
         """Return the method and the training that pretrain a network."""
@@ -356,7 +394,7 @@ class Params(_Section):
         """Return the temporal module of the network that a recipe trains."""
         start = self.start_of(recipe)
         earlier = None if start is None else start.temporal
-        return recipe.temporal or earlier or self.networks[recipe.network].temporal
+        return recipe.temporal or earlier or self._network(recipe).temporal
 
 
 def read_params(path: Path = FILE, only: Iterable[str] | None = None) -> Params:
@@ -382,12 +420,15 @@ def check_params(text: str, paths: Paths | None = None, root: Path = Path()) -> 
     if not isinstance(raw, dict):
         raise UserError(f"{FILE} has no sections: it needs {', '.join(Params.model_fields)}")
     with error_context(str(FILE)):
-        raw = with_fitting_methods(raw)
+        raw = with_presets(raw)
     raw = present_params(raw)
     with error_context(str(FILE)):
         import_extensions(raw, root)
     _add_paths(raw, paths or {})
     raw |= {name: with_originals(raw[name], root) for name in ("data_sets", "optical_flow", "networks") if name in raw}
+    for recipe in _entries(raw, "continued").values():
+        if isinstance(recipe.get("network"), dict):
+            recipe["network"] = with_originals(recipe["network"], root)
     try:
         _add_start_models(raw, root)
         params = validated(Params, raw)
@@ -418,14 +459,16 @@ def _add_paths(raw: dict[str, Any], paths: Paths) -> None:
 
 def _add_start_models(raw: dict[str, Any], root: Path) -> None:
     """Fill in, from the model's own configuration, each network that has a `start` model but no `kind`."""
-    for name, section in _entries(raw, "networks").items():
-        if isinstance(section.get("start"), str) and "kind" not in section:
-            with error_context(f"networks.{name}.start"):
+    networks = {f"networks.{name}": section for name, section in _entries(raw, "networks").items()}
+    networks |= {f"continued.{name}.network": each.get("network") for name, each in _entries(raw, "continued").items()}
+    for where, section in networks.items():
+        if isinstance(section, dict) and isinstance(section.get("start"), str) and "kind" not in section:
+            with error_context(f"{where}.start"):
                 model = read_description(model_path(section["start"], root))["model"]
             temporal = model.get("temporal", {"kind": "none"})
             if temporal["kind"] == "memory":  # it would not fit the frame model after a training
                 temporal = {"kind": "none"}
-            raw["networks"][name] = {**model["frame"], "temporal": temporal, **section}
+            section |= {**model["frame"], "temporal": temporal, **section}
 
 
 def _find_label_spaces(params: Params, root: Path) -> None:
@@ -439,7 +482,7 @@ def _find_label_spaces(params: Params, root: Path) -> None:
 
 def _restricted(sections: Mapping[str, Any], only: Iterable[str]) -> dict[str, Any]:
     """Select the sections and entries that the dotted keys in `only` name."""
-    kept: dict[str, Any] = {"continued": []}
+    kept: dict[str, Any] = {"continued": {}}
     for key in only:
         section, _, entry = key.partition(".")
         if entry:
@@ -472,16 +515,28 @@ def _check_references(params: Params, root: Path = Path()) -> None:
                 f"recipes.{name}.method: a recipe whose teacher is another recipe's model must run after it: move this "
                 "recipe to `continued`, and name its teacher there as `start`"
             )
-    for k, continued in enumerate(params.continued):
-        where = f"continued[{k}]"
+    for name, continued in params.continued.items():
+        where = f"continued.{name}"
         if continued.start not in params.recipes and continued.start in params.recipe_names:
             raise UserError(f"{where}.start: '{continued.start}' is itself a continued recipe: name one of `recipes`")
         _check_known(f"recipe ({where}.start)", continued.start, params.recipes)
-        if params.recipe_names.count(continued.name) > 1:
-            raise UserError(f"{where}.name: there is a recipe '{continued.name}' already; choose another name")
+        if name in params.recipes:
+            raise UserError(f"{where}: there is a recipe '{name}' already; choose another name")
+        if continued.own_network is not None:
+            _check_own_network(params, where, continued, continued.own_network)
         if continued.continues and continued.network != params.recipes[continued.start].network:
             raise UserError(f"{where}.network: the model of '{continued.start}' has another network; name that one")
         _check_recipe(params, where, continued)
+
+
+def _check_own_network(params: Params, where: str, recipe: Continued, network: Network) -> None:
+    if recipe.continues:
+        raise UserError(f"{where}.network: this recipe trains the model of '{recipe.start}' on: name its network")
+    if recipe.name in params.networks:
+        raise UserError(f"{where}.network takes the recipe's name, which `networks` has too: rename one of them")
+    if network.pretraining is not None:
+        raise UserError(f"{where}.network.pretraining: only an entry of `networks` is pretrained; move it there")
+    _check_network(f"{where}.network", network)
 
 
 def _check_names(params: Params) -> None:
@@ -571,7 +626,8 @@ def _check_temporal(where: str, temporal: TemporalModuleConfig) -> None:
 
 
 def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
-    _check_known(f"network ({where}.network)", recipe.network, params.networks)
+    if recipe.own_network is None:
+        _check_known(f"network ({where}.network)", recipe.network, params.networks)
     peers = [n for n in params.recipe_names if (r := params.recipe(n)) is not recipe and r.network == recipe.network]
     is_removed = recipe.control == CONTROL and CONTROL not in params.recipe_names  # the table says that it has none
     if recipe.control not in (None, *peers) and not is_removed:
@@ -581,7 +637,7 @@ def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
         _check_known(f"teacher ({where}.method.teacher.name)", teacher.name, params.teachers)
     start = params.start_of(recipe)
     if recipe.temporal is not None:
-        own = TemporalModuleConfig() if start is not None else params.networks[recipe.network].temporal
+        own = TemporalModuleConfig() if start is not None else params._network(recipe).temporal
         _check_added_module(where, recipe, recipe.temporal, own)
     kind = params.temporal_of(recipe).kind
     _check_trainable(where, recipe.method.name, kind)
@@ -589,7 +645,7 @@ def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
     has_steps = training.steps > 0 and METHODS[recipe.method.name].trains
     if recipe.train_labels is not None and not has_steps and not isinstance(recipe.method, FrozenHeadConfig):
         raise UserError(f"{where}.train_labels: this recipe has no training steps and uses no labels; remove it")
-    before = params.networks[recipe.network].temporal if start is None else params.temporal_of(start)
+    before = params._network(recipe).temporal if start is None else params.temporal_of(start)
     has_no_steps = METHODS[recipe.method.name].trains and training.steps == 0
     if TEMPORAL_MODULES[kind].trained_by is not None and before.kind != kind and has_no_steps:
         raise UserError(f"{where}.training.steps: 0 would leave the temporal module '{kind}' untrained; set it above 0")

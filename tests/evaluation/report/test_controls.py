@@ -29,7 +29,7 @@ def experiment(**adapted):
     large = {"network": "large"}
     raw["recipes"] = {"source_only": source, "small": small, "oracle": oracle}
     raw["recipes"] |= {"adapted": small | large | adapted, "plain": source | large, "longer": source | large}
-    return json.dumps(raw | {"seeds": [0], "continued": [small | large | {"name": "again", "start": "adapted"}]})
+    return json.dumps(raw | {"seeds": [0], "continued": {"again": small | large | {"start": "adapted"}}})
 
 
 def compared(root, names_network=True, miou=MIOU, **adapted):

@@ -79,7 +79,7 @@ def whole(params, name):
         "source": params.data_sets[pair.source].model_dump(exclude={"table"}),
         "target": footage_of(target, find_files(target)) if target.kind == "folder" else target,
         "flow": [params.optical_flow[each] for each in pair.data_sets],
-        "continued": [training(params, each.name) for each in params.continued],
+        "continued": [training(params, name) for name in params.continued],
     }
 
 

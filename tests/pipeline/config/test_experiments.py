@@ -86,7 +86,7 @@ def test_the_adaptation_pairs_have_the_published_numbers(name):
     params = experiment(name)
     adapted = ["advent", "da_vsn", "pixmatch", "tps"]
     assert params.recipe_names == ["source_only", *adapted, "tps_deep", "oracle", "stcl"]
-    assert (params.recipe("stcl").network, params.continued[0].start) == ("resnet101_deep", "tps_deep")
+    assert (params.recipe("stcl").network, params.continued["stcl"].start) == ("resnet101_deep", "tps_deep")
     optimizer = params.training_of("stcl").optimizer
     assert optimizer == params.pretraining.training.optimizer
     assert (optimizer.horizon, optimizer.schedule, optimizer.head_schedule) == (250_000, "poly", "constant")

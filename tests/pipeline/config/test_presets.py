@@ -38,8 +38,8 @@ def test_a_preset_equals_its_settings_written_out():
 
 def test_an_entry_changes_only_the_keys_that_it_has():
     changes = {"method": {"source_photometric": {"noise": 0.5}, "alignment": {"spans": [2]}}, "steady": False}
-    again = RECIPE | {"name": "again", "start": "taught", "training": {"optimizer": {"lr": 0.5}}}
-    params = checked(recipes={"taught": RECIPE, "changed": RECIPE | changes}, continued=[again])
+    again = RECIPE | {"start": "taught", "training": {"optimizer": {"lr": 0.5}}}
+    params = checked(recipes={"taught": RECIPE, "changed": RECIPE | changes}, continued={"again": again})
     taught, changed = params.recipe("taught"), params.recipe("changed")
     assert changed.method.source_photometric == taught.method.source_photometric.model_copy(update={"noise": 0.5})
     assert (changed.method.alignment.spans, changed.steady, taught.steady) == ((2,), False, True)
@@ -62,7 +62,7 @@ def test_a_preset_can_build_on_another(tmp_path, monkeypatch):
     [
         ({"recipes": {"a": RECIPE | {"preset": "dinov2_stlc"}}}, r"recipes\.a\.preset.*did you mean 'dinov2_stcl'"),
         ({"teachers": {"dinov2": {"preset": "dino2"}}}, r"teachers\.dinov2\.preset.*did you mean 'dinov2'"),
-        ({"continued": [{"preset": ["dinov2"]}]}, r"continued\[0\]\.preset"),
+        ({"continued": {"a": {"preset": ["dinov2"]}}}, r"continued\.a\.preset"),
         ({"recipes": {"a": RECIPE | {"method": {"dice_wieght": 1}}}}, "did you mean 'dice_weight'"),
         ({"teachers": {}}, "teacher .*'dinov2'"),
     ],
@@ -88,7 +88,7 @@ def test_a_new_version_reaches_the_stages_that_read_presets_if_the_project_names
     from dvc.repo import Repo
 
     monkeypatch.chdir(tmp_path)
-    Path("params.yaml").write_text(yaml.safe_dump((SHORT if named else with_presets(SHORT)) | {"continued": []}))
+    Path("params.yaml").write_text(yaml.safe_dump((SHORT if named else with_presets(SHORT)) | {"continued": {}}))
     shutil.copy(Path(__file__).parents[3] / "dvc.yaml", tmp_path)
     workspace = Workspace()
 

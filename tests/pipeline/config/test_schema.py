@@ -265,21 +265,43 @@ def with_entries(**sections):
 
 
 def test_a_recipe_can_continue_another(tmp_path):
-    after = {"name": "stcl_then", "start": "stcl", "network": "lite0", "method": {"name": "self_training"}}
-    params = read_params(edited(tmp_path, with_entries(continued=[after])))
+    after = {"start": "stcl", "network": "lite0", "method": {"name": "self_training"}}
+    params = read_params(edited(tmp_path, with_entries(continued={"stcl_then": after})))
     assert params.recipe_names[-1] == "stcl_then"
     assert params.training_of("stcl_then") == params.adaptation
-    twice = [after, after | {"name": "last", "start": "stcl_then"}]
-    with pytest.raises(UserError, match=r"continued\[1\].start: 'stcl_then' is itself a continued recipe"):
+    twice = {"stcl_then": after, "last": after | {"start": "stcl_then"}}
+    with pytest.raises(UserError, match=r"continued.last.start: 'stcl_then' is itself a continued recipe"):
         read_params(edited(tmp_path, with_entries(continued=twice)))
     for wrong, sentence in (
         ({"start": "stlc"}, "did you mean 'stcl'"),
-        ({"name": "stcl"}, "there is a recipe 'stcl' already"),
-        ({"temporal": "fusio"}, r"continued\[0\].temporal"),
+        ({"name": "other"}, "is named by its key"),
+        ({"network": {"preset": "mobilenet"}}, "trains the model of 'stcl' on"),
+        ({"temporal": "fusio"}, r"continued.stcl_then.temporal"),
         ({"method": {"name": "tps", "stps": 3}}, "stps"),
     ):
         with pytest.raises(UserError, match=sentence):
-            read_params(edited(tmp_path, with_entries(continued=[after | wrong])))
+            read_params(edited(tmp_path, with_entries(continued={"stcl_then": after | wrong})))
+
+
+def test_a_taught_recipe_can_state_its_network_in_place(tmp_path):
+    def read(network, name="small"):
+        recipe = {"preset": "distilled", "start": "stcl", "network": network}
+        return read_params(edited(tmp_path, with_entries(continued={name: recipe})))
+
+    params = read({"preset": "mobilenet", "channels": 16})
+    assert (params.recipe("small").network, [*params.networks]) == ("small", ["lite0"])
+    assert params.network_of("small").arguments["channels"] == 16
+    assert params.network_of("stcl") == params.networks["lite0"]
+    assert read({"start": "street-lite0"}).network_of("small").kind == "deeplab"
+    for network, name, sentence in (
+        ({"preset": "mobilenet", "chanels": 1}, "small", "continued.small.network.chanels"),
+        ({"preset": "mobilenet", "start": 1}, "small", "continued.small.network.start"),
+        ({"preset": "dinov2_tuned"}, "small", "only an entry of `networks` is pretrained"),
+        ({"preset": "mobilenet"}, "lite0", "which `networks` has too"),
+        ("lite0", "stcl", "there is a recipe 'stcl' already"),
+    ):
+        with pytest.raises(UserError, match=sentence):
+            read(network, name)
 
 
 def test_a_method_and_its_network_have_to_fit(tmp_path):
@@ -291,8 +313,8 @@ def test_a_method_and_its_network_have_to_fit(tmp_path):
     }
 
     def read(start, more, **others):
-        after = {"name": "after", "start": start, "network": "lite0", "method": {"name": "stcl"}} | more
-        return read_params(edited(tmp_path, with_entries(recipes=recipes | others, continued=[after])))
+        after = {"start": start, "network": "lite0", "method": {"name": "stcl"}} | more
+        return read_params(edited(tmp_path, with_entries(recipes=recipes | others, continued={"after": after})))
 
     read("fast", {"temporal": "none"})
     read("plain", {"method": {"name": "quadmix"}})
@@ -313,7 +335,7 @@ def test_a_method_and_its_network_have_to_fit(tmp_path):
         ),
         ("fused", {"method": {"name": "davss"}}, "temporal: method 'davss' trains the temporal module"),
     ):
-        with pytest.raises(UserError, match=rf"continued\[0\].{sentence}"):
+        with pytest.raises(UserError, match=rf"continued.after.{sentence}"):
             read(start, more)
     with pytest.raises(UserError, match=r"recipes.slow.temporal: method 'davss' trains the temporal module 'davss'"):
         read("plain", {}, slow={"network": "lite0", "method": {"name": "davss"}})

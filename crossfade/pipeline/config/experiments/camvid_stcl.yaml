@@ -31,7 +31,7 @@ networks:
   street: {start: street-lite0}
 
 teachers:
-  dinov2: {preset: dinov2, towns: 0, frames: 25}
+  dinov2: {preset: dinov2, frames: 25}
 
 pretraining:           # none: the model is trained already, and its 19 classes are merged into CamVid's
   method: {name: supervised, domain: source}
@@ -89,4 +89,4 @@ recipes:
       color_transfer_probability: 0.5
     training: {steps: 1200}
 
-continued: []
+continued: {}

@@ -33,8 +33,8 @@ networks:
   dinov2_small: {start: street-dinov2}
 
 teachers:
-  dinov2: {preset: dinov2, towns: 0, propagate: 0}
-  every_frame: {preset: dinov2, towns: 0, propagate: 0, frames: 85}
+  dinov2: {preset: dinov2, propagate: 0}
+  every_frame: {preset: dinov2, propagate: 0, frames: 85}
 
 pretraining:           # none: the model is trained already, and its 19 classes are merged into CamVid's
   method: {name: supervised, domain: source}
@@ -63,4 +63,4 @@ recipes:
     steady: false
     method: {lr: 3.0e-4, keep_statistics: true}   # as in `crossfade adapt --student dinov2-small`
 
-continued: []
+continued: {}

@@ -62,4 +62,4 @@ recipes:
     temporal: {kind: residual, inner: {kind: dtern, exemplars: 50, channels: 64, offsets: [-3, -2, -1]}}
     method: {name: temporal_only}
 
-continued: []
+continued: {}

@@ -27,12 +27,10 @@ networks:
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
     preset: dinov2     # a head on a frozen DINOv2, which is trained on the source and adapts to the target
-    towns: 0           # the source consists of rendered streets already
     frames: 100        # number of target frames to pseudo-label
   street_dinov2:       # a trained model that stays as it is, ensembled with the source model by `start_weight`
     kind: model
     folder: street-dinov2-base
-    optional: true     # if it cannot be downloaded, fall back to street-dinov2, then to the source model
     frames: 100
     refine: {edges: 5, start_weight: 0.25, surfaces_only: true}
     propagate: 0
@@ -76,4 +74,4 @@ recipes:
     method: {name: supervised, domain: target, class_balance: 0.25, dice_weight: 1.0, batch_norm: {statistics: source, student: fixed}}
 
 continued:             # recipes that start from the model of another recipe
-  - {name: second_round, start: self_training, network: street, method: *self_training}   # trains on, with the same pseudo-labels
+  second_round: {start: self_training, network: street, method: *self_training}   # trains on, with the same pseudo-labels

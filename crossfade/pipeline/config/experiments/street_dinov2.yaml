@@ -43,7 +43,6 @@ networks:
     start: street-dinov2
     shrink: 1.0
     pretraining: {training: {crop: [144, 192]}}
-    optional: true     # if it cannot be downloaded, its recipes are left out
 
 teachers:              # they write pseudo-labels for the target before a recipe is trained
   dinov2:
@@ -91,7 +90,7 @@ recipes:
   oracle:
     network: lite0
     method: {name: supervised, domain: target}
-  detail_stcl: {preset: tuned_mean_teacher, network: dinov2_small, training: {crop: [144, 192]}, control: detail_source}   # the default recipe
-  detail_source: {preset: tuned_source, network: dinov2_small, training: {crop: [144, 192]}}
+  adapted: {preset: tuned_mean_teacher, network: dinov2_small, training: {crop: [144, 192]}, control: control}   # the default recipe
+  control: {preset: tuned_source, network: dinov2_small, training: {crop: [144, 192]}}
 
-continued: []          # recipes that start from another recipe's model; they also have the keys `name` and `start`
+continued: {}          # recipes that start from another recipe's model, which they name as `start`

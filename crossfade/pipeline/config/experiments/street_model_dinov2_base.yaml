@@ -50,4 +50,4 @@ recipes:
     network: dinov2
     method: {name: supervised, domain: source}
 
-continued: []          # recipes that start from another recipe's model; they also have the keys `name` and `start`
+continued: {}          # recipes that start from another recipe's model, which they name as `start`
