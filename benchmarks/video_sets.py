@@ -20,7 +20,6 @@ from benchmarks.domain_sets import MOVING, LabeledSet, find_sets
 from benchmarks.drives import CLASSES, CLIP, PREDICTED
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.evaluation.metrics.temporal_consistency import count_agreement
-from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.stream import estimated_optical_flow, segment
 from crossfade.media.images import read_image
 from crossfade.media.optical_flow.config import OpticalFlowConfig
@@ -100,13 +99,13 @@ class VideoSet:
             clips.append(Scored(images, labels, [between(now, before) for before, now in pairwise(images)]))
         return clips[1::2] if self.other_scenes else clips
 
-    def score(self, model: cf.Model, teacher: KeyFrameTeacher | None = None) -> dict[str, Any]:
+    def score(self, model: cf.Model) -> dict[str, Any]:
         """mIoU and TC over the classes that the labels show, and the patches that the transformer read, in percent."""
         accuracy, consistency = (ConfusionMatrix(len(self.frames.classes)) for _ in range(2))
         table, read = CLASSES.table(PREDICTED.name) if self.is_street else np.arange(256), []
         with _cached_features(model, self.work):
             for clip in self.scored:
-                found = [*segment(model.with_steady(True), clip.images, "cpu", teacher=teacher)]
+                found = [*segment(model.with_steady(True), clip.images, "cpu")]
                 read += [each.read for each in found]
                 ids = [torch.from_numpy(table[each.labels]).long() for each in found]
                 for predicted, truth in zip(ids, clip.labels, strict=True):

@@ -28,7 +28,6 @@ from crossfade.evaluation.metrics import METRICS
 from crossfade.evaluation.result import Evaluation
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.inference.inputs import find_inputs, open_inputs
-from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.outputs.base import Segmented, Video
 from crossfade.inference.outputs.overlay import overlay_writer
 from crossfade.inference.request import check_not_input, check_recorded
@@ -46,7 +45,6 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.evaluate import score_model
 from crossfade.pipeline.named_models import load_named_model
-from crossfade.pipeline.result_teacher import key_frame_teacher
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.config import TeacherOptions
@@ -214,7 +212,6 @@ def predict(
     scales: Sequence[float] = (1.0,),
     steady: bool | None = None,
     runtime: str | None = "torch",
-    key_frames: int | None = None,
 ) -> PredictedFrame: ...
 
 
@@ -232,7 +229,6 @@ def predict(
     out: str | Path | None = None,
     drop_frames: bool | None = None,
     reconnect: float = DEFAULT_RECONNECT_SECONDS,
-    key_frames: int | None = None,
 ) -> Generator[PredictedFrame, None, None]: ...
 
 
@@ -249,7 +245,6 @@ def predict(
     out: str | Path | None = None,
     drop_frames: bool | None = None,
     reconnect: float = DEFAULT_RECONNECT_SECONDS,
-    key_frames: int | None = None,
 ) -> Generator[PredictedFrame, None, None] | PredictedFrame:
     """Segment a video frame by frame, or one image; memory does not grow with the length of the video.
 
@@ -271,17 +266,13 @@ def predict(
         drop_frames: whether live video skips the frames that arrive while you or the network are busy; None: yes,
             unless it is a recording.
         reconnect: seconds during which a broken stream is opened again.
-        key_frames: for a result of `adapt`, also run its teacher on every so many frames and after cuts, and carry its
-            probabilities along optical flow. Unless the video is live, results wait for the next key frame, for up to
-            32 frames. The teacher is loaded at each call.
 
     Returns:
         For a video, a generator of one result for each frame, in order, at the size of the frame; for one image, its
         result.
 
     Raises:
-        UserError: the video cannot be read, a frame has the wrong shape or type, the device does not exist, or
-            there is no teacher for key frames.
+        UserError: the video cannot be read, a frame has the wrong shape or type, or the device does not exist.
 
     Examples:
         >>> frames = [np.zeros((48, 64, 3), np.uint8)] * 2
@@ -297,8 +288,7 @@ def predict(
     model, averaging = model.with_steady(steady), validated(AveragingConfig, {"flip": flip, "scales": scales})
     is_image = isinstance(video, Image.Image) or (isinstance(video, np.ndarray) and video.ndim == 3)
     how = (device, optical_flow, averaging, runtime)
-    teacher = None if key_frames is None else key_frame_teacher(model, key_frames, device)
-    results = _predict_frames(model, [video] if is_image else video, how, out, drop_frames, reconnect, teacher)
+    results = _predict_frames(model, [video] if is_image else video, how, out, drop_frames, reconnect)
     return list(results).pop() if is_image else results
 
 
@@ -309,7 +299,6 @@ def _predict_frames(
     out: str | Path | None,
     drop_frames: bool | None,
     reconnect: float,
-    teacher: KeyFrameTeacher | None,
 ) -> Generator[PredictedFrame, None, None]:
     source = parse_input(video) if isinstance(video, str | int | Path) else None
     target = None if out is None else parse_output(out)
@@ -325,7 +314,7 @@ def _predict_frames(
             ]
         writers = [] if target is None else [overlay_writer(target, videos, [model], reconnect=reconnect)]
         writes, numbers = [*map(stack.enter_context, writers)], count()
-        segmenter = Segmenter(model, *how, confidence=True, teacher=teacher)
+        segmenter = Segmenter(model, *how, confidence=True)
         for frames in videos:
             if isinstance(frames, LiveVideo):
                 predictions = (found for (found,) in live_predictions([segmenter], frames))

@@ -25,21 +25,14 @@ from benchmarks.video_sets import VIDEO_SETS, VideoSet
 from crossfade.cli.command import keep_freed_memory, run
 from crossfade.inference.export import export
 from crossfade.inference.exported import load_exported
-from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.predict import Request, predict_video
 from crossfade.models.frozen.features import VARIABLE
 from crossfade.pipeline.config.students import LITE
-from crossfade.pipeline.result_teacher import key_frame_teacher
 
 RUNS = 3
 SLOW_FRAMES = 10
 """DINOv2 on every frame takes the same time for each, so it is timed on so few."""
-MODELS = EVERY_FRAME, MEMORY, _, TAUGHT = (
-    "DINOv2 on every frame",
-    "DINOv2 with its memory",
-    LITE,
-    "lite0, --key-frames 10",
-)
+EVERY_FRAME, MEMORY = "DINOv2 on every frame", "DINOv2 with its memory"
 WAYS = ("PyTorch", "float", "int8")
 
 Name = tuple[str, str]
@@ -53,10 +46,9 @@ class Choice:
 
     model: cf.Model
     scored: cf.Model
-    teacher: KeyFrameTeacher | None = None
 
     def speed(self, clips: Sequence[Path], out: Path) -> float:
-        requests = (Request(clip, self.model, out, device="cpu", teacher=self.teacher) for clip in clips)
+        requests = (Request(clip, self.model, out, device="cpu") for clip in clips)
         summaries = [predict_video(request, progress=False) for request in requests]
         return sum(each.frames for each in summaries) / sum(each.seconds for each in summaries)
 
@@ -85,7 +77,7 @@ def _measure(videos: VideoSet, untimed: bool) -> Points:
     choices, scores = _choices(videos, folder), []
     for (model, how), choice in choices.items():
         file = folder / f"score of {model}{' in int8' * (how == 'int8')}.json"
-        scores.append(kept(file, partial(videos.score, choice.scored, choice.teacher))["miou"])
+        scores.append(kept(file, partial(videos.score, choice.scored))["miou"])
     if untimed:
         return {}
     speeds = kept(folder / "speeds.json", partial(_timed, choices, videos, folder))["speeds"]
@@ -106,8 +98,6 @@ def _choices(videos: VideoSet, folder: Path) -> dict[Name, Choice]:
     for how in WAYS:
         choice = choices[MEMORY, how]
         choices[EVERY_FRAME, how] = Choice(choice.model.without_memory(), choice.scored.without_memory())
-    if videos.is_street:
-        choices[TAUGHT, "float"] = replace(choices[LITE, "float"], teacher=key_frame_teacher(models[LITE], 10, "cpu"))
     return choices
 
 

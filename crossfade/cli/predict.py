@@ -48,7 +48,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("--beside", metavar="MODEL", help="a second model, shown in a split screen")
     add_steady(parser)
     add_no_memory(parser)
-    add("--key-frames", type=at_least(1), metavar="N", help="also run the model's teacher on every N-th frame")
     add("--flip", action="store_true", help="test-time augmentation: also read the mirror image")
     add("--scales", type=float, nargs="+", default=[1.0], metavar="S", help="average over scales, such as 0.75 1 1.5")
     flows, runtimes = one_of("dis", "farneback", "none"), one_of("torch", "onnx", "openvino")
@@ -95,7 +94,6 @@ def request_of(options: argparse.Namespace) -> "Request":
     from crossfade.inference.request import Request
     from crossfade.media.video.live import DEFAULT_RECONNECT_SECONDS
     from crossfade.media.video.selection import Selection
-    from crossfade.pipeline.result_teacher import key_frame_teacher
 
     if options.min_area is not None and options.coco is None:
         raise UserError("--min-area applies to --coco alone, and masks stay exact: leave it out")
@@ -123,7 +121,6 @@ def request_of(options: argparse.Namespace) -> "Request":
         beside=None if beside is None else beside.with_steady(options.steady),
         drop_frames=options.drop_frames,
         reconnect=DEFAULT_RECONNECT_SECONDS if options.reconnect is None else options.reconnect,
-        teacher=None if options.key_frames is None else key_frame_teacher(model, options.key_frames, options.device),
     )
 
 
@@ -133,13 +130,12 @@ def print_summary(request: "Request", summary: "Summary") -> None:
     from crossfade.inference.runtimes import NAMES
 
     runtime = "" if summary.runtime == "torch" else f" with {NAMES[summary.runtime]}"
-    network = "network" if request.teacher is None else "student"
     if summary.finished:
         print(f"{summary.finished} of the inputs had been finished by an earlier run, and were kept")
     if summary.frames:
         print(
             f"{summary.frames} frames in {summary.seconds:.1f} s: {summary.frames / summary.seconds:.1f} frames/s with "
-            f"decoding and writing, {summary.frames / summary.network_seconds:.1f} the {network} alone, on "
+            f"decoding and writing, {summary.frames / summary.network_seconds:.1f} the network alone, on "
             f"{summary.device}{runtime}"
         )
     if summary.dropped is not None and summary.delay is not None:

@@ -21,7 +21,6 @@ class Tally:
     """Sums over the first model's predictions; `partly_read` are among the `carried` frames."""
 
     frames: int = 0
-    key_frames: int = 0
     carried: int = 0
     partly_read: int = 0
     seconds: float = 0.0
@@ -35,14 +34,13 @@ class Tally:
     def add(self, prediction: Prediction) -> None:
         """Count a frame."""
         self.frames += 1
-        self.key_frames += prediction.is_key
         self.carried += prediction.is_carried
         self.partly_read += 0 < prediction.read < 1
         self.seconds += prediction.seconds
         self.runtimes[prediction.runtime] += 1
 
     def notes(self, request: Request, without_memory: str | None) -> Iterator[str]:
-        """Yield notes on the memory and the teacher; `without_memory` is why no input has used the former."""
+        """Yield notes on the runtimes and the memory; `without_memory` is why no input has used the latter."""
         whole, memory = f"{self.frames - self.carried} of the {self.frames} frames", request.model.network.memory
         if len(self.runtimes) > 1:
             yield f"PyTorch segmented {self.runtimes['torch']} of the frames, of short inputs or of another shape"
@@ -51,12 +49,6 @@ class Tally:
             yield f"the full network segmented {whole}{parts}, and its memory the rest; --no-memory runs it on all"
         elif memory is not None and self.frames > 1:
             yield f"because of {without_memory}, the full network segmented every frame, without its memory"
-        if request.teacher is not None:
-            way = "forward" if isinstance(request.video, str) else "both ways"
-            yield (
-                f"the teacher segmented {self.key_frames} of the {self.frames} frames, in {request.teacher.precision}; "
-                f"these key frames were carried {way} along optical flow"
-            )
 
 
 def live_notes(video: LiveVideo, skipped: int) -> Iterator[str]:

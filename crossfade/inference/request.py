@@ -11,7 +11,6 @@ from crossfade.core.errors import UserError
 from crossfade.core.files import sha256
 from crossfade.inference.averaging import ONCE, AveragingConfig
 from crossfade.inference.exported import OnnxFrameModel
-from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.outputs.areas import Areas
 from crossfade.inference.outputs.base import Output
 from crossfade.inference.outputs.coco import MIN_AREA, Coco
@@ -43,7 +42,6 @@ class Request:
             lower right half.
         runtime: the runtime that runs the network; see `runner_for`.
         drop_frames, reconnect: as in `LiveVideo`.
-        teacher: segments key frames for the first model; see `segment` and `segment_live`.
         masks, areas, coco: a folder of PNGs with a palette, a table, and a data set; see `crossfade.inference.outputs`.
         more: further inputs, which follow `video`.
         overlays: a folder with an overlay for each input.
@@ -68,7 +66,6 @@ class Request:
     runtime: str | None = None
     drop_frames: bool | None = None
     reconnect: float = DEFAULT_RECONNECT_SECONDS
-    teacher: KeyFrameTeacher | None = field(default=None, repr=False)
     masks: Path | None = None
     areas: Path | None = None
     coco: Path | None = None
@@ -128,7 +125,7 @@ class Request:
         """Set up the `models`; raises UserError for an unknown device."""
         how, alone = (self.device, self.optical_flow, self.averaging, self.runtime), self.beside is None
         others = [] if self.beside is None else [Segmenter(self.beside, *how)]
-        return [Segmenter(self.model, *how, teacher=self.teacher, overlap=alone), *others]
+        return [Segmenter(self.model, *how, overlap=alone), *others]
 
     def continued_outputs(self) -> list[Output]:
         """Build all other outputs."""
@@ -154,7 +151,6 @@ class Request:
             "model, or another --size, --steady, --interval or --no-memory": _identity(self.model),
             "--start, --end or --every": repr(self.selection),
             "--flip or --scales": self.averaging.forms,
-            "--key-frames": self.teacher and self.teacher.interval,
             "--optical-flow": self.optical_flow,
             "--runtime": self.runtime,
             "--rate": self.rate,

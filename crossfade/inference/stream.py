@@ -2,7 +2,6 @@
 
 import sys
 import time
-from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import closing
@@ -13,7 +12,6 @@ from typing import final
 
 import numpy as np
 import torch
-from torch import Tensor
 
 from crossfade.core.device import choose_device, takes_threads
 from crossfade.core.errors import UserError
@@ -21,13 +19,11 @@ from crossfade.core.threads import most_workers, overlapped, prefetched
 from crossfade.data.dataset import fitted_size, frame_to_tensor
 from crossfade.inference.averaging import ONCE, AveragingConfig
 from crossfade.inference.enlarging import confidence_at, label_map
-from crossfade.inference.enlarging import labels_at as labels_at  # programs import it from here
 from crossfade.inference.export import MIN_FRAMES_TO_EXPORT, MIN_FRAMES_TO_TRACE, runner_for
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.folding import folded, is_foldable
 from crossfade.inference.graphs import Graphs
-from crossfade.inference.key_frames import Forward, Frame, KeyFrameTeacher, both_ways
-from crossfade.inference.motion import MotionTracker, as_logits
+from crossfade.inference.motion import MotionTracker
 from crossfade.inference.runner import Inputs, Output, Runner
 from crossfade.inference.steady import Smoother, are_neighbors, steady_logits
 from crossfade.media.optical_flow.config import OpticalFlowConfig
@@ -73,7 +69,6 @@ class Prediction:
             are segmented at the same time share theirs.
         runtime: the runtime that ran the network: "torch", "onnx" or "openvino".
         position: the place of the frame in live video; None for other video.
-        is_key: whether it is a key frame, on which a teacher has run or is running.
         read: the share of it that the frame model has read; a memory has carried the rest from earlier frames.
     """
 
@@ -83,7 +78,6 @@ class Prediction:
     seconds: float
     runtime: str = "torch"
     position: Position | None = None
-    is_key: bool = False
     read: float = 1.0
 
     @property
@@ -105,7 +99,6 @@ class Segmenter:
             and without its memory, a network on a frozen transformer computes in 16 bits on a GPU. On a CPU, a
             network that `is_foldable` is folded, unless the runtime is "torch".
         confidence: also compute the probability of every label.
-        teacher: segments key frames, which are carried both ways; a result then waits for the next key frame.
         overlap: run the network in a thread of its own, while the frames before are smoothed and labeled. A network
             without a temporal module then also segments several frames at once, which keeps a CPU busier.
 
@@ -124,7 +117,6 @@ class Segmenter:
         averaging: AveragingConfig = ONCE,
         runtime: str | None = "torch",
         confidence: bool = False,
-        teacher: KeyFrameTeacher | None = None,
         overlap: bool = False,
     ) -> None:
         is_graph = isinstance(model.network.frame, OnnxFrameModel)
@@ -133,7 +125,7 @@ class Segmenter:
             raise UserError("crossfade runs an exported graph on the CPU: add --device cpu, or give the model itself")
         model.network.to(self.device).eval()
         self.model, self.notes = model, list[str]()
-        self.averaging, self.runtime, self.confidence, self.teacher = averaging, runtime, confidence, teacher
+        self.averaging, self.runtime, self.confidence = averaging, runtime, confidence
         self.takes_threads = takes_threads(next(model.network.parameters()).device)
         self.overlap, self._optical_flow = overlap and self.takes_threads, optical_flow
         self._folds = runtime != "torch" and self.device.type == "cpu" and is_foldable(model.network)
@@ -152,7 +144,7 @@ class Segmenter:
             first = [*islice(rest, 1)]
             shape, frames = (first[0].shape[0], first[0].shape[1]) if first else self.model.size, chain(first, rest)
         network, between = self.start(remembers, shape, count)
-        labeler = _Labeler(self.model.network.align_corners, self.confidence, steady, self.teacher)
+        labeler = _Labeler(self.model.network.align_corners, self.confidence, steady)
         return _segment_ahead(network, labeler, prepared(frames, self.model.size, between), FRAMES_AHEAD, self.overlap)
 
     def why_no_memory(self, frames: Iterable[np.ndarray] | LiveVideo) -> str | None:
@@ -220,11 +212,10 @@ def segment(
     averaging: AveragingConfig = ONCE,
     runtime: str | None = "torch",
     confidence: bool = False,
-    teacher: KeyFrameTeacher | None = None,
     overlap: bool = False,
 ) -> Generator[Prediction, None, None]:
     """Segment every frame of one video; the other arguments are those of `Segmenter`."""
-    return Segmenter(model, device, optical_flow, averaging, runtime, confidence, teacher, overlap)(frames)
+    return Segmenter(model, device, optical_flow, averaging, runtime, confidence, overlap)(frames)
 
 
 def live_predictions(
@@ -232,21 +223,20 @@ def live_predictions(
 ) -> Generator[tuple[Prediction, ...], None, None]:
     """Repeatedly segment the newest frame of live video with each model.
 
-    No frame is read before the network is free, because that would add latency. A teacher runs in a thread that no
-    frame waits for, and its key frames are carried forward only. Nor does a frame wait for the key frame of a memory
-    without `patches`, unless the video is a recording.
+    No frame is read before the network is free, because that would add latency. Nor does a frame wait for the key
+    frame of a memory without `patches`, unless the video is a recording.
     """
     preparers: list[_Preparer] = []
     networks: list[Runner] = []
     labelers: list[_Labeler] = []
-    background = ThreadPoolExecutor(len(segmenters) + 1, "key frames")  # its threads start when they are needed
+    background = ThreadPoolExecutor(len(segmenters), "key frames")  # its threads start when they are needed
     for each in segmenters:
-        model, its_thread = each.model, background if each.takes_threads else None
+        model, its_thread = each.model, background if each.takes_threads and video.drops else None
         remembers = each.why_no_memory(video) is None
-        network, between = each.start(remembers, video.size, sys.maxsize, its_thread if video.drops else None)
+        network, between = each.start(remembers, video.size, sys.maxsize, its_thread)
         preparers.append(_Preparer(model.size, between))
         networks.append(network)
-        labelers.append(_Labeler(model.network.align_corners, each.confidence, model.steady, each.teacher, its_thread))
+        labelers.append(_Labeler(model.network.align_corners, each.confidence, model.steady))
 
     pause = 0.0
 
@@ -326,7 +316,7 @@ def _segment_ahead(
     with closing(prefetched(frames, ahead)) as inputs:
         found = overlapped(network, inputs, network.at_once) if overlap else (network(each) for each in inputs)
         with closing(found) as outputs:
-            yield from labeler.each(outputs)
+            yield from map(labeler, outputs)
 
 
 @final
@@ -348,64 +338,26 @@ class _Preparer:
 
 @final
 class _Labeler:
-    """Turns a network's outputs for one video into predictions, with the key frames of a teacher if there is one.
+    """Turns a network's outputs for one video into predictions."""
 
-    Temporal smoothing comes last, so that it also softens the change from one key frame to the next.
-    """
-
-    def __init__(
-        self,
-        align_corners: bool,
-        confidence: bool,
-        steady: bool,
-        teacher: KeyFrameTeacher | None = None,
-        background: Executor | None = None,
-    ) -> None:
-        self._align_corners, self._confidence, self._teacher = align_corners, confidence, teacher
-        self._forward = None if teacher is None else Forward(teacher, background)
+    def __init__(self, align_corners: bool, confidence: bool, steady: bool) -> None:
+        self._align_corners, self._confidence = align_corners, confidence
         self._tracker, self._smoother = MotionTracker(align_corners), Smoother() if steady else None
-        self._waiting = deque[tuple[float, str, float]]()  # what `_prediction` needs of each frame without a result
 
     def skip_blending(self) -> None:
-        """Do not blend the next frame with the one before; whether a key frame still fits is told by the images."""
+        """Do not blend the next frame with the one before."""
         if self._smoother is not None:
             self._smoother.forget()
 
     @torch.inference_mode()
     def __call__(self, output: Output) -> Prediction:
-        """Label the next frame at once, with the key frames before it."""
-        if self._forward is not None:
-            return self._from_votes(self._forward(self._frame(output)))
-        logits = output.logits
+        """Label the next frame."""
+        logits, full = output.logits, (output.frame.shape[0], output.frame.shape[1])
         if self._smoother is not None:
             logits = steady_logits(output.tensor, logits, self._tracker, self._smoother, output.motion)
-        return self._prediction(output.frame, logits, output.seconds, output.runtime, output.read)
-
-    def each(self, outputs: Iterable[Output]) -> Iterator[Prediction]:
-        """Label all frames, each with the key frames before and after it."""
-        if self._teacher is None:
-            return map(self, outputs)
-        frames = (replace(self._frame(each), from_previous=self._tracker.from_previous()) for each in outputs)
-        return map(self._from_votes, both_ways(frames, self._teacher))
-
-    def _frame(self, output: Output) -> Frame:
-        self._waiting.append((output.seconds, output.runtime, output.read))
-        return Frame(
-            output.frame, self._tracker.add(output.tensor, output.logits), self._tracker.to_previous(output.motion)
-        )
-
-    def _from_votes(self, frame: Frame) -> Prediction:
-        probabilities = frame.votes / frame.votes.sum(1, keepdim=True)
-        if self._smoother is not None:
-            probabilities = self._smoother(probabilities, frame.to_previous)
-        found = self._prediction(frame.image, as_logits(probabilities), *self._waiting.popleft())
-        return replace(found, is_key=frame.is_key)
-
-    def _prediction(self, image: np.ndarray, logits: Tensor, seconds: float, runtime: str, read: float) -> Prediction:
-        full = (image.shape[0], image.shape[1])
         labels = label_map(logits, full, self._align_corners)
         confidence = confidence_at(logits, full, self._align_corners)[0].cpu().numpy() if self._confidence else None
-        return Prediction(image, labels, confidence, seconds, runtime, read=read)
+        return Prediction(output.frame, labels, confidence, output.seconds, output.runtime, read=output.read)
 
 
 def optical_flow_for(network: VideoNetwork, name: str | None, device: torch.device | str) -> OpticalFlowBetween | None:

@@ -185,6 +185,17 @@ def test_other_results_are_renewed_only_when_asked_and_edits_never(predict):
     assert [Path("masks", name).read_bytes() for name in ("a/000001.png", "notes.txt")] == [b"edited by hand", b"mine"]
 
 
+@pytest.mark.parametrize(
+    ("value", "status", "said"), [(None, 0, "2 of the inputs had been finished"), (4, 2, "another --key-frames")]
+)
+def test_a_recorded_setting_that_does_not_exist_matters_only_if_it_was_given(predict, value, status, said):
+    predict("clips --labels labels")
+    for file in Path(".predicted/labels").glob("*.json"):
+        if "settings" in (record := read_json(file)):
+            write_json(file, record | {"settings": record["settings"] | {"--key-frames": value}})
+    assert said in predict("clips --labels labels", status)
+
+
 def test_a_folder_of_another_video_or_program_is_refused_and_a_table_is_replaced(predict):
     predict("clips/a.mp4 --masks masks --areas a.csv")
     assert "another file, clips/a.mp4" in predict("clips/b.mp4 --masks masks", 2)

@@ -6,6 +6,7 @@ import time
 import numpy as np
 import pytest
 import torch
+from helpers.toy_memory import remembering_model
 from helpers.toy_video import COLORS, SPACE, reader
 
 from crossfade.core.device import takes_threads
@@ -112,7 +113,10 @@ def test_advice_names_what_is_not_installed_and_only_what_applies(tmp_path, monk
         assert speed_advice.speed_advice(small.network).endswith("pip install onnx onnxscript onnxruntime")
     monkeypatch.setattr(speed_advice, "MIN_PARAMETERS_TO_DISTILL", 1)
     assert "`crossfade adapt` with --distill" in speed_advice.speed_advice(toy().network)
-    assert speed_advice.speed_advice(toy().network, True).endswith("pip install onnx onnxscript onnxruntime")
+    assert "--memory" not in speed_advice.speed_advice(toy().network)
+    with_memory = remembering_model(patches=True).network
+    assert "--memory" not in speed_advice.speed_advice(with_memory)
+    assert "--memory" in speed_advice.speed_advice(with_memory.without_memory())
     assert speed_advice.speed_advice(graph) is None
     graph.frame.is_int8 = True
     assert speed_advice.speed_advice(graph).endswith("pip install openvino")

@@ -155,7 +155,7 @@ class Ledger:
 
     def _difference(self, record: Record, source: Input | None) -> str:
         """Say why a record's files must not stay beside new ones; an empty string if they may."""
-        if changed := [name for name, value in self._settings.items() if record["settings"].get(name) != value]:
+        if changed := self._changed_settings(record):
             return f"another {changed[0]}"
         if source is None or record["content"] == source.content:
             return ""
@@ -163,6 +163,11 @@ class Ledger:
             return f"another input, {record['file']}"
         is_certain = self._path(record) == real_path(source.path)
         return f"{'' if is_certain else 'another file of the same name, or '}an earlier state of {record['file']}"
+
+    def _changed_settings(self, record: Record) -> list[str]:
+        """Name the settings in which a record differs; one that either side lacks counts as not given there."""
+        recorded = record.get("settings", {})
+        return [name for name in self._settings | recorded if recorded.get(name) != self._settings.get(name)]
 
     def _check_same_file(self, record: Record, source: Input) -> None:
         """Raise a UserError if the results of an input would replace those of a file that still lies elsewhere."""
@@ -183,7 +188,7 @@ class Ledger:
 
     def _is_whole(self, file: Path, record: Record) -> bool:
         has_files = all((self.output.path / name).exists() for name in record["files"])
-        return record.get("settings") == self._settings and has_files and file.with_suffix(LINES).is_file()
+        return not self._changed_settings(record) and has_files and file.with_suffix(LINES).is_file()
 
     def _add(self, file: Path, about: Record, new: Path, lines: Path | None = None) -> None:
         """Replace the files of a record by those in the folder `new`."""
