@@ -30,13 +30,13 @@ demo: $(READY)   ## adapt from a rendered simulator to rendered footage, in demo
 	@python -m demo.run demo/project
 
 camvid: repository $(READY)   ## run the pipeline on real video: make camvid CAMVID=path/to/SegNet/CamVid
-	crossfade use street_camvid camvid="$$CAMVID" && crossfade run compare@street_camvid && python -m stages.show
+	crossfade use street_camvid camvid="$$CAMVID" && crossfade run compare@street_camvid && crossfade compare --pair street_camvid
 
 quick: MARKS += and not medium
-quick: test   ## check style and types, run the tests that need no training, browser or server
+quick: test   ## check style, layers and types, run the tests that need no training, browser or server
 
 test: offline   ## the same, and test released programs and files, the golden losses, one DVC graph and one kind of adaptation
-	ruff check . && ruff format --check .
+	ruff check . && ruff format --check . && lint-imports --no-logo
 	mypy & $(PYTEST) -m 'not slow and $(MARKS)'; tests=$$?; wait $$! && exit $$tests
 
 slow: offline   ## run the tests that make test leaves out; CI runs both
@@ -61,8 +61,8 @@ golden: $(READY)   ## write the results again that tests compare with, after a n
 	PYTHONPATH=tests OMP_NUM_THREADS=1 python -m helpers.loss_curves
 	PYTHONPATH=tests OMP_NUM_THREADS=1 python -m helpers.versioned_results
 
-lint: $(READY)   ## check style and types
-	ruff check . && ruff format --check . && mypy
+lint: $(READY)   ## check style, layers and types
+	ruff check . && ruff format --check . && lint-imports --no-logo && mypy
 
 docs: $(READY)   ## build the documentation site: site/index.html
 	NO_MKDOCS_2_WARNING=1 mkdocs build --strict

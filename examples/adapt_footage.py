@@ -4,19 +4,15 @@ The same as `crossfade adapt VIDEO … --out OUT --minutes MINUTES`, as a starti
 """
 
 import sys
-from pathlib import Path
 
 import crossfade as cf
-from crossfade.pipeline.adaptation.adapt import adapt_footage
-from crossfade.training.config import Runtime
 
 
 def main(out: str, minutes: str, *videos: str) -> None:
     """Adapt, then segment the first video with the adapted model."""
-    adapted = adapt_footage(videos, Path(out), float(minutes), seed=0, runtime=Runtime())
-    model = cf.load_model(adapted.model)
-    confidence = [result.confidence.mean() for result in cf.predict(model, videos[0])]
-    print(f"model: {adapted.model}, before/after: {adapted.video}")
+    adapted = cf.adapt(videos, out=out, minutes=float(minutes))
+    confidence = [result.confidence.mean() for result in cf.predict(adapted.model, videos[0])]
+    print(f"report: {adapted.report.page}")
     print(f"mean confidence on {videos[0]}: {sum(confidence) / len(confidence):.2f}")
 
 

@@ -6,11 +6,9 @@ Copy this file beside params.yaml. There, write `extensions: [new_candidate]`, a
 
 import torch
 from torch import Tensor
+from torch.nn.functional import interpolate
 
-from crossfade.data.dataset import Domain, Place
-from crossfade.models.frame.base import upsample
-from crossfade.teachers.vote import CANDIDATES
-from crossfade.teachers.vote.base import Candidate
+from crossfade.extend import CANDIDATES, Candidate, Domain, Video
 
 
 class MultiScale(Candidate):
@@ -18,14 +16,14 @@ class MultiScale(Candidate):
 
     title = "the source model at three sizes"
 
-    def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
+    def predict(self, domain: Domain, place: tuple[Video, int], taught: Tensor) -> Tensor:
         """Return the mean probabilities (K, H / 2, W / 2); the teacher's are not used."""
         height, width = domain.size
         found = []
         for scale in (0.75, 1.0, 1.25):
             resized = domain.at((round(scale * height), round(scale * width)))
             probabilities = self.students["source_model"].predict(resized, place)
-            found.append(upsample(probabilities[None], (height // 2, width // 2)))
+            found.append(interpolate(probabilities[None], (height // 2, width // 2), mode="bilinear"))
         return torch.cat(found).mean(0)
 
 

@@ -15,9 +15,9 @@ from pathlib import Path
 
 import cv2
 import numpy as np
+from PIL import Image
 
-from crossfade.core.files import write_png
-from crossfade.media.video.writer import VideoWriter
+from crossfade import VideoWriter
 
 SIZE, SPEED, RATE = (288, 384), 8, 12.0
 """The height and the width of a frame, the pixels that the belt moves from one to the next, and their rate."""
@@ -111,10 +111,12 @@ def clip(seed: tuple[int, int], frames: int, is_real: bool) -> Iterator[tuple[np
 
 def render_clips(folder: Path, is_real: bool, seed: int, clips: int, frames: int) -> None:
     """Render clips into `folder`/images, and their labels into `folder`/labels."""
+    for name in ("images", "labels"):
+        (folder / name).mkdir(parents=True, exist_ok=True)
     for number in range(clips):
         for k, (image, labels) in enumerate(clip((seed, number), frames, is_real)):
-            write_png(folder / "images" / f"clip{number:02d}_{k:03d}.png", image)
-            write_png(folder / "labels" / f"clip{number:02d}_{k:03d}.png", labels)
+            Image.fromarray(image).save(folder / "images" / f"clip{number:02d}_{k:03d}.png", compress_level=1)
+            Image.fromarray(labels).save(folder / "labels" / f"clip{number:02d}_{k:03d}.png")
     print(f"{folder}: {clips * frames} frames")
 
 

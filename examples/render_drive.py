@@ -7,8 +7,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from crossfade.datasets.renderer.render import render_video
-from crossfade.media.video.writer import VideoWriter
+from crossfade import VideoWriter, render_video
 
 SIZE, RATE = (384, 512), 12.0
 STREAKS = 350

@@ -1,7 +1,6 @@
 """The public API: what it exports, that it loads on first use, and that its examples run."""
 
 import doctest
-import inspect
 import runpy
 import subprocess
 import sys
@@ -16,12 +15,11 @@ from PIL import Image
 from test_smallest import SMALLEST
 
 import crossfade
-from crossfade import api
+from crossfade import api, extend
 from crossfade.core.errors import UserError
 from crossfade.inference.enlarging import confidence_at, labels_at
 from crossfade.media.video.reader import open_frames
 from crossfade.media.video.writer import VideoWriter
-from crossfade.training.config import Runtime
 
 pytestmark = pytest.mark.slow
 
@@ -36,6 +34,7 @@ class Block:
 sys.meta_path.insert(0, Block())
 import numpy as np
 import crossfade as cf
+from crossfade import extend
 
 model = cf.load_model("tiny-random")
 frames = [np.full((48, 64, 3), 40 * k, np.uint8) for k in range(3)]
@@ -43,22 +42,16 @@ results = list(cf.predict(model, frames, device="cpu"))
 assert [result.labels.shape for result in results] == [(48, 64)] * 3
 cf.build_method("supervised", model.network, model.classes)
 assert cf.Trainer(cf.TrainingConfig(steps=1)).config.steps == 1
-assert {"street"} <= set(cf.DATASETS) and {"stcl"} <= set(cf.METHODS) and {"miou"} <= set(cf.METRICS)
-assert {"deeplab"} <= set(cf.FRAME_MODELS) and {"fusion"} <= set(cf.TEMPORAL_MODULES)
-assert cf.Workspace(".") and cf.DomainPair and cf.evaluate
-sys.path.append(sys.argv[1])  # the project
-import stages.adapt, stages.evaluate
+assert {"street"} <= set(extend.DATASETS) and {"stcl"} <= set(extend.METHODS) and {"miou"} <= set(extend.METRICS)
+assert {"deeplab"} <= set(extend.FRAME_MODELS) and {"fusion"} <= set(extend.TEMPORAL_MODULES)
+assert all(getattr(cf, name) for name in cf.__all__)
 """
-FUNCTIONS = {name: getattr(api, name) for name in api.__all__ if inspect.isfunction(getattr(api, name))}
-EXAMPLES = {
-    **FUNCTIONS,
-    "DomainPair.open": api.DomainPair.open,
-    "PredictedFrame.detections": api.PredictedFrame.detections,
+PUBLIC = {name: getattr(crossfade, name) for name in crossfade.__all__}
+EXAMPLES = {name: found for name, found in PUBLIC.items() if ">>>" in found.__doc__} | {
+    "DomainPair.open": crossfade.DomainPair.open,
+    "PredictedFrame.detections": crossfade.PredictedFrame.detections,
 }
-EXAMPLES |= {name: getattr(api, name) for name in ("Trainer", "Model", "Evaluation")}
-del EXAMPLES[
-    "adapt"
-]  # it needs a video and a teacher, and runs in tests/pipeline/adaptation/test_third_party_models.py
+del EXAMPLES["adapt"]  # it needs a video and a teacher: tests/pipeline/adaptation/test_third_party_models.py
 
 
 def test_import_loads_nothing_heavy():
@@ -72,10 +65,9 @@ def test_processes_that_render_do_without_torch():
 
 
 def test_every_exported_name_exists_and_functions_are_documented():
-    assert {*api.__all__, "__version__"} == set(crossfade.__all__)
-    for name in crossfade.__all__:
-        assert getattr(crossfade, name) is not None
-        assert name in dir(crossfade)
+    assert PUBLIC.keys() <= {*dir(crossfade)}
+    assert all(getattr(extend, name) for name in extend.__all__)
+    assert not PUBLIC.keys() & {*extend.__all__}
     for name in ("load_model", "predict", "evaluate", "adapt", "build_method"):
         text = getattr(crossfade, name).__doc__
         assert all(part in text for part in ("Args:", "Raises:", "Examples:")), name
@@ -84,7 +76,7 @@ def test_every_exported_name_exists_and_functions_are_documented():
 
 
 def test_library_works_in_an_empty_folder_without_the_pipeline_packages(tmp_path):
-    subprocess.run([sys.executable, "-c", WITHOUT_PIPELINE, Path(__file__).parents[1]], check=True, cwd=tmp_path)
+    subprocess.run([sys.executable, "-c", WITHOUT_PIPELINE], check=True, cwd=tmp_path)
 
 
 @pytest.fixture(scope="module")
@@ -92,7 +84,7 @@ def project(tmp_path_factory):
     """A folder with a params.yaml whose pair is rendered small, and nothing else."""
     folder = tmp_path_factory.mktemp("project")
     (folder / "params.yaml").write_text(yaml.safe_dump(SMALLEST, sort_keys=False))
-    api.DomainPair.open(api.Workspace(folder), "street")
+    crossfade.DomainPair.open(crossfade.Workspace(folder), "street")
     return folder
 
 
@@ -100,20 +92,20 @@ def project(tmp_path_factory):
 def test_examples(name, project, monkeypatch):
     monkeypatch.chdir(project)
     (example,) = doctest.DocTestFinder(recurse=False).find(
-        EXAMPLES[name], name, globs={**vars(api), "np": np, "Runtime": Runtime}
+        EXAMPLES[name], name, globs={**PUBLIC, "np": np, "nn": torch.nn}
     )
     assert example.examples
     assert doctest.DocTestRunner().run(example).failed == 0
 
 
 def test_a_model_with_other_classes_is_refused(project):
-    model, pair = api.load_model("street-lite0"), api.DomainPair.open(api.Workspace(project), "street")
+    model, pair = api.load_model("street-lite0"), crossfade.DomainPair.open(crossfade.Workspace(project), "street")
     with pytest.raises(UserError, match="classes of 'cityscapes19', and the labels those of 'camvid11'"):
         api.evaluate(model, pair.evaluation, device="cpu")
     with pytest.raises(UserError, match="predicts 19 classes, and the labels have 11"):
         api.evaluate(model.network, pair.evaluation, device="cpu")
     with pytest.raises(UserError, match="predicts 19 classes, and the pair has 11"):
-        api.build_method("self_training", model.network, pair.classes)
+        crossfade.build_method("self_training", model.network, pair.classes)
 
 
 def test_the_example_that_predicts_a_video(project, tmp_path, capsys):
@@ -171,7 +163,7 @@ def test_frames_may_be_written_to_one_place():
 def test_the_rendered_pair_is_made_once(project):
     files = sorted((project / "artifacts/data").rglob("*.*"))
     times = {path: path.stat().st_mtime_ns for path in files}
-    pair = api.DomainPair.open(api.Workspace(project), "street")
+    pair = crossfade.DomainPair.open(crossfade.Workspace(project), "street")
     assert {path: path.stat().st_mtime_ns for path in files} == times
     assert len(pair.source.videos) == 2
 

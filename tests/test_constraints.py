@@ -8,10 +8,10 @@ from importlib.metadata import PackageNotFoundError, metadata, packages_distribu
 from pathlib import Path
 
 import pytest
+from helpers.imports import imports, python_files
 from packaging.requirements import Requirement
 from packaging.specifiers import SpecifierSet
 from packaging.utils import canonicalize_name
-from test_arrows import imports, python_files
 
 pytestmark = pytest.mark.slow
 

@@ -15,7 +15,7 @@ import yaml
 from helpers.toy_towns import SELF_TRAINING, TOWNS
 from sklearn.metrics import jaccard_score
 
-import crossfade
+from crossfade import extend
 from crossfade.core.errors import UserError
 from crossfade.evaluation.metrics.base import Sample
 from crossfade.media.images import read_label
@@ -46,10 +46,7 @@ PARAMS = {
 @pytest.fixture
 def registries():
     """The registries as they were, after the test."""
-    known = [
-        getattr(crossfade, name)
-        for name in ("DATASETS", "FRAME_MODELS", "METHODS", "METRICS", "TEACHERS", "TEMPORAL_MODULES")
-    ]
+    known = [getattr(extend, name) for name in extend.__all__ if name.isupper()]
     before = [dict(registry) for registry in known]
     yield
     for registry, entries in zip(known, before, strict=True):
@@ -157,4 +154,4 @@ def test_an_installed_package_adds_its_methods(tmp_path, registries, monkeypatch
     _installed.cache_clear()
     import_extensions({}, tmp_path)
     _installed.cache_clear()
-    assert "confident_entropy" in crossfade.METHODS
+    assert "confident_entropy" in extend.METHODS

@@ -5,7 +5,7 @@ import tomllib
 from pathlib import Path
 
 import yaml
-from test_arrows import python_files
+from helpers.imports import python_files
 
 from crossfade import __version__
 

@@ -2,7 +2,7 @@
 
 from graphlib import TopologicalSorter
 
-from test_arrows import imports, module_of, python_files
+from helpers.imports import imports, module_of, python_files
 
 
 def test_flows_and_tasks_import_each_other_in_no_circle():
