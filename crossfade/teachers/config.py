@@ -5,7 +5,6 @@ from typing import Annotated, Any, Literal, Self
 
 from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
 
-from crossfade.core.errors import DownloadError
 from crossfade.core.validation import Section
 
 TeacherKind = Literal["ema", "frozen", "recipe", "model", "labels", "pseudo_labels"]
@@ -168,8 +167,8 @@ class TeacherOptions(Section):
         refine: How its probabilities become pseudo-labels.
         propagate: Over how many frames before and after each labeled one the pseudo-labels are warped along optical
             flow; 0: they are not.
-        optional: If the teacher cannot be downloaded, fall back to a smaller variant, and then to the source model,
-            with a warning.
+        answers: An answers.json of `crossfade review`, relative to the project. The teacher learns from its answers,
+            except those about frames that are scored with labels.
         source_model: The folder or name of the model that is adapted, if the recipe trains another network or the
             teacher is to learn from it. It teaches the classes that no labels show, and takes part in `refine`.
         vote: How a network that has learned the source with a detail branch votes beside the teacher; null: the
@@ -182,6 +181,7 @@ class TeacherOptions(Section):
     refine: RefinementConfig = RefinementConfig()
     propagate: NonNegativeInt = 2
     optional: bool = False
+    answers: str | None = None
     source_model: str | None = Field(default=None, repr=False)
     vote: VoteConfig | None = Field(default=VoteConfig(), repr=False)
 
@@ -192,14 +192,5 @@ class TeacherOptions(Section):
 
     @property
     def variant(self) -> str:
-        """The title, with whatever else tells the teacher from those that can take its place."""
+        """The title, with the models that help the teacher."""
         return self.title
-
-    def fallback(self, error: DownloadError, has_labels: bool) -> Self | None:
-        """Return the options of the teacher to try after a failed download; `has_labels`: it has labeled frames."""
-        return self.smaller
-
-    @property
-    def smaller(self) -> Self | None:
-        """The options of a teacher that can take this one's place where it cannot be downloaded."""
-        return None

@@ -5,8 +5,6 @@ than a network that was trained end to end. How well it generalizes depends most
 things make up for a narrow one: an extra source, such as rendered street scenes, and the names of the classes.
 """
 
-import hashlib
-import json
 import shutil
 from collections import Counter
 from dataclasses import replace
@@ -16,19 +14,15 @@ from typing import Self, final
 import torch
 from torch import Tensor
 
-from crossfade.core.errors import UserError
 from crossfade.core.files import atomic_path, expanded, write_png
-from crossfade.core.versions import CORRECTION, EXTRA_SOURCE, NAMING, name_of
+from crossfade.core.versions import EXTRA_SOURCE, NAMING, name_of
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.label_space import LabelSpace
-from crossfade.data.manifest import UNLABELED
 from crossfade.models.checkpoint_io import DESCRIPTION, load_model, read_description, save_head
 from crossfade.models.frame.base import FrameModel, upsample
 from crossfade.models.frozen.encoder import frozen_vit
 from crossfade.models.weight_files import weights_hash
-from crossfade.teachers.answers.file import ANSWERS, read_answers
 from crossfade.teachers.answers.learning import learn_answers
-from crossfade.teachers.answers.locating import read_points
 from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.fitting import Fitting
@@ -64,10 +58,6 @@ class FoundationTeacher(Teacher):
         Raises:
             UserError: there is nothing that it could learn the classes from.
         """
-        if config.answers is not None:
-            scored = data.target.manifest.labels != UNLABELED
-            points = read_points(_answers_file(config, context.root), data.target, context.cache, scored)
-            data = replace(data, points=[*data.points, *points])
         fitting = Fitting(config, data, context, seed, log)
         notes = {"learned_from": fitting.train(), "trained_on": fitting.trained_on}
         trained = fitting.network
@@ -125,18 +115,12 @@ class FoundationTeacher(Teacher):
 
     @classmethod
     def version(cls, config: FoundationOptions, root: Path) -> str:
-        """Fingerprint the models in folders, the answers, and the rules for names, regions and an extra source."""
+        """Fingerprint the models in folders, and the rules for names, regions and an extra source."""
         helpers = (config.names, SIGLIP), (config.regions, SAM)
         own = [name for name, helper in helpers if name is not None and name not in helper.models]
         parts = [weights_hash(root / expanded(name) / WEIGHTS) for name in own]
         parts += [name_of("naming", NAMING)] if config.names or config.regions else []
         parts += [name_of("extra source", EXTRA_SOURCE)] if config.uses_extra_source else []
-        if config.answers is not None:  # whether another teacher has learned from them changes nothing
-            answers = read_answers(_answers_file(config, root))
-            rows = [each.model_dump(exclude={"taught", "region", "new_class"}) for each in answers]
-            if any(regions := [each.region for each in answers]):
-                rows.append({"regions": regions, "correction": CORRECTION})
-            parts.append(hashlib.sha256(json.dumps(rows).encode()).hexdigest())
         return " ".join(parts) or "none"
 
     @torch.no_grad()
@@ -169,10 +153,3 @@ class FoundationTeacher(Teacher):
 
 def _as_drawn(context: TeacherContext) -> LabelSpace:
     return replace(context.label_space, colors=context.label_space.overlay_colors)
-
-
-def _answers_file(config: FoundationOptions, root: Path) -> Path:
-    file = root / expanded(str(config.answers))
-    if not file.is_file():
-        raise UserError(f"the teacher's `answers` are missing: copy the {ANSWERS} of crossfade review to {file}")
-    return file

@@ -1,17 +1,11 @@
-"""The options of a foundation teacher, and what takes its place if a download fails."""
+"""The options of a foundation teacher."""
 
-from itertools import pairwise
-from typing import Literal, Self
+from typing import Literal
 
 from pydantic import Field, NonNegativeInt, PositiveInt
 
-from crossfade.core.errors import DownloadError
-from crossfade.models.frozen.encoder import ENCODERS
 from crossfade.teachers.config import TeacherOptions
-from crossfade.teachers.encoded import ANY_SIZE
 from crossfade.teachers.head import HeadConfig
-from crossfade.teachers.published import HelperDownloadError
-from crossfade.teachers.regions.sam import SAM
 from crossfade.teachers.rules import Rules
 
 
@@ -38,8 +32,6 @@ class FoundationOptions(TeacherOptions):
         rules: How names and regions shape its labels.
         precision: "fastest": the encoder computes in int8 and bfloat16 on devices that have instructions for them, so
             its features depend on the device; "fp32": it computes in float32 everywhere.
-        answers: An answers.json of `crossfade review --teach`, relative to the project. Its answers correct the
-            teacher, except those about frames that a target with labels holds out of training.
     """
 
     kind: Literal["foundation"] = "foundation"
@@ -56,7 +48,6 @@ class FoundationOptions(TeacherOptions):
     head: HeadConfig = HeadConfig()
     rules: Rules = Field(default=Rules(), repr=False)
     precision: Literal["fastest", "fp32"] = "fastest"
-    answers: str | None = None
 
     @property
     def title(self) -> str:
@@ -70,19 +61,6 @@ class FoundationOptions(TeacherOptions):
         return f"{self.encoder} with {helpers}" if helpers else self.encoder
 
     @property
-    def smaller(self) -> Self | None:
-        """The next smaller DINOv2, which may have been downloaded before."""
-        names = [*ENCODERS]
-        smaller = {larger: name for name, larger in pairwise(names)} | {ANY_SIZE: names[0]}
-        return self.model_copy(update={"encoder": smaller[self.encoder]}) if self.encoder in smaller else None
-
-    @property
     def uses_extra_source(self) -> bool:
         """Whether the options allow frames or a head of the extra source."""
         return self.towns > 0 or (self.street_head and self.pretrained)
-
-    def fallback(self, error: DownloadError, has_labels: bool) -> Self | None:
-        """Do without the regions or the names if their model is what is missing."""
-        if isinstance(error, HelperDownloadError):
-            return self.model_copy(update={error.option: None}) if has_labels or error.option == SAM.option else None
-        return self.smaller

@@ -19,7 +19,7 @@ from crossfade.inference.runner import frame_logits
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.checkpoint_io import Model, load_model, read_description
 from crossfade.models.frame.base import upsample
-from crossfade.models.shipped import FALLBACK_TEACHERS, model_path
+from crossfade.models.shipped import model_path
 from crossfade.models.starting_weights import class_merging, with_classes
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
@@ -98,12 +98,6 @@ class ModelOptions(TeacherOptions):
     def title(self) -> str:
         """See TeacherOptions."""
         return Path(self.folder).name
-
-    @property
-    def smaller(self) -> Self | None:
-        """The same head on a smaller encoder, if one comes with crossfade."""
-        name = FALLBACK_TEACHERS.get(self.folder)
-        return None if name is None else self.model_copy(update={"folder": name})
 
 
 @final

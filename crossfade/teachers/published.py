@@ -25,12 +25,6 @@ class Published(NamedTuple):
     size: str
 
 
-class HelperDownloadError(DownloadError):
-    """The model that the teacher's option `option` names cannot be downloaded."""
-
-    option = ""
-
-
 @dataclass(frozen=True)
 class Helper:
     """A kind of model that an option of the teacher names.
@@ -51,7 +45,7 @@ class Helper:
         """Find one of `models`, which is downloaded at its first use, or a model in a folder relative to `root`.
 
         Raises:
-            HelperDownloadError: the model is not in the cache of Hugging Face, and cannot be downloaded.
+            DownloadError: the model is not in the cache of Hugging Face, and cannot be downloaded.
             UserError: there is no such name or folder.
         """
         if name not in self.models:
@@ -70,11 +64,10 @@ class Helper:
             return download_files(repository, self.files)[-1].parent
         except Exception as error:  # errors of the disk, the server and the connection have no common base
             cause, advice = failure_of(error)
-            failed = HelperDownloadError(
-                f"{repository} ({size}), which {self.job}, cannot be downloaded from huggingface.co ({cause}): {advice}"
-            )
-            failed.option = self.option
-            raise failed from error
+            raise DownloadError(
+                f"{repository} ({size}), which {self.job}, cannot be downloaded from huggingface.co ({cause}): "
+                f"{advice}; or set `{self.option}` of the teacher to a folder with it, or to null"
+            ) from error
 
     @contextmanager
     def loading(self, folder: Path) -> Iterator[None]:

@@ -1,7 +1,5 @@
-"""The two steps of every teacher, as both the stages of the pipeline and `crossfade adapt` call them."""
+"""The two steps of every teacher: its fit, and the labeling of the target."""
 
-import logging
-import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -9,25 +7,23 @@ from typing import Any, Self
 
 import numpy as np
 
-from crossfade.core.errors import DownloadError, UserError
-from crossfade.core.files import read_json, write_json
+from crossfade.core.errors import UserError
+from crossfade.core.files import expanded, read_json, write_json
 from crossfade.core.versions import TEACHING, name_of
 from crossfade.data.dataset import Domain, Place
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers import TEACHERS
+from crossfade.teachers.answers.file import ANSWERS, answers_hash, read_answers
 from crossfade.teachers.base import LabeledPoint, Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import OfflineConfig, TeacherOptions
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.label import propagate_labels, write_labels
-from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.overview import PREVIEW, UNCLAIMED, Understood, class_rows, labeled_places
 from crossfade.teachers.preview import write_preview
 from crossfade.teachers.refine import Refiner
 from crossfade.teachers.select import varied_frames
-
-_log = logging.getLogger(__name__)
 
 TEACHER, LABELS = "teacher.json", "labels.json"
 """The files that `fit_teacher` and `Labeler.label` write last, so that a folder with one is complete."""
@@ -45,68 +41,54 @@ def fit_teacher(
     seed: int,
     log: Log = lambda values, step: None,
     points: Sequence[LabeledPoint] = (),
-    frames: Sequence[Place] | None = None,
     source_model: Teacher | None = None,
-    has_stand_in: bool = True,
 ) -> None:
-    """Fit a teacher and write it into a folder; `TeacherData` explains what it learns from.
-
-    teacher.json has the options of the teacher that was fitted, which are those of a smaller one, or null, if an
-    optional teacher cannot be downloaded; null needs a source model to label (`has_stand_in`). Without `frames`,
-    `varied_frames` chooses them.
-    """
-    places = frames or varied_frames(target, config.frames)
-    data = TeacherData(source, target, places, labeled_target, points, source_model)
-    tried: TeacherOptions | None = config
-    while tried is not None:
-        try:
-            TEACHERS[tried.kind].fit(tried, data, context, folder, seed, log)
-            break
-        except DownloadError as error:
-            if not config.optional:
-                raise
-            fallback = tried.fallback(error, source is not None or labeled_target is not None)
-            if fallback is None and not has_stand_in:
-                raise
-            instead = "the source model labels" if fallback is None else f"trying {fallback.variant}"
-            _log.warning("%s in place of %s, because %s", instead, tried.variant, error)
-            tried = fallback
-    options = None if tried is None else tried.model_dump(mode="json", exclude={"vote"})
-    write_json(folder / TEACHER, {"options": options})
+    """Fit a teacher, and write it into a folder with its options; `TeacherData` explains what it learns from."""
+    data = TeacherData(source, target, varied_frames(target, config.frames), labeled_target, points, source_model)
+    TEACHERS[config.kind].fit(config, data, context, folder, seed, log)
+    write_json(folder / TEACHER, {"options": config.model_dump(mode="json", exclude={"vote", "answers"})})
 
 
 def teacher_code(config: TeacherOptions, root: Path) -> str:
     """Return the version of the code that fits a teacher and writes its labels, and of the files that it names."""
     own = TEACHERS[config.kind].version(config, root)
+    if config.answers is not None:
+        answers = answers_hash(read_answers(answers_file(config, root)))
+        own = answers if own == "none" else f"{own} {answers}"
     return own if TEACHING == 1 else f"{name_of('teaching', TEACHING)} {own}"
 
 
-def fitted_options(folder: Path) -> TeacherOptions | None:
-    """Read the options of the teacher that `fit_teacher` has written into a folder; None if it could fit none."""
-    options = read_json(folder / TEACHER)["options"]
-    return None if options is None else TEACHERS[options["kind"]].config_class.model_validate(options)
+def answers_file(config: TeacherOptions, root: Path) -> Path:
+    """Find the file that a teacher's `answers` names; raises a UserError if it is missing."""
+    file = root / expanded(str(config.answers))
+    if not file.is_file():
+        raise UserError(f"the teacher's `answers` are missing: copy the {ANSWERS} of crossfade review to {file}")
+    return file
 
 
-def load_fitted(folder: Path, context: TeacherContext) -> Teacher | None:
-    """Load the teacher that `fit_teacher` has written into a folder; None if it could fit none."""
+def fitted_options(folder: Path) -> TeacherOptions:
+    """Read the options of the teacher that `fit_teacher` has written into a folder.
+
+    Raises:
+        UserError: a release up to 0.8.0 has stored the folder without a teacher.
+    """
+    if (options := read_json(folder / TEACHER)["options"]) is None:
+        raise UserError(
+            f"{folder} holds no teacher, because none could be downloaded when it was written: delete it and repeat "
+            "the command, in a project with dvc repro --force"
+        )
+    return TEACHERS[options["kind"]].config_class.model_validate(options)
+
+
+def load_fitted(folder: Path, context: TeacherContext) -> Teacher:
+    """Load the teacher that `fit_teacher` has written into a folder."""
     options = fitted_options(folder)
-    return None if options is None else TEACHERS[options.kind].load(options, context, folder)
-
-
-def discard_stand_in(folder: Path, config: TeacherOptions) -> None:
-    """Remove what took the place of a teacher that could not be downloaded, so that the download is tried again."""
-    try:
-        is_stand_in = fitted_version(folder) != config.variant
-    except (UserError, KeyError, ValueError):  # there is no teacher, or a damaged one, which `make_once` fits again
-        return
-    if is_stand_in:
-        shutil.rmtree(folder)
+    return TEACHERS[options.kind].load(options, context, folder)
 
 
 def fitted_version(folder: Path) -> str:
-    """Name the teacher in a folder, which distinguishes it from a fallback that was fitted with the same options."""
-    options = fitted_options(folder)
-    return "none" if options is None else options.variant
+    """Name the teacher in a folder. If it was stored up to 0.8.0, that may be a smaller one than wanted, or "none"."""
+    return "none" if read_json(folder / TEACHER)["options"] is None else fitted_options(folder).variant
 
 
 def frames_to_label(config: TeacherOptions, target: Domain) -> list[Place]:
@@ -137,15 +119,9 @@ class Labeler:
 
     @classmethod
     def load(cls, config: TeacherOptions, fitted: Path, start: VideoNetwork | None, context: TeacherContext) -> Self:
-        """Load the teacher, and move `start` to its device; raises a DownloadError if there is neither."""
-        teacher = load_fitted(fitted, context)
+        """Load the teacher, and move `start` to its device."""
         start = None if start is None else start.to(context.device).eval()
-        if teacher is None:
-            if start is None:
-                raise DownloadError("no teacher could be downloaded, and there is no source model to take its place")
-            teacher = ModelTeacher(start, SOURCE_MODEL_AVERAGING)
-            config = config.model_copy(update={"refine": config.refine.model_copy(update={"start_weight": 0.0})})
-        return cls(config, fitted, start, context, teacher)
+        return cls(config, fitted, start, context, load_fitted(fitted, context))
 
     @property
     def keeps_features(self) -> bool:
@@ -172,18 +148,17 @@ class Labeler:
         """Propagate the pseudo-labels in a folder, and draw their preview, which ends with any `pictures`.
 
         Returns:
-            The content of labels.json: the title of the "teacher", or None if the source model has labeled alone; the
-            classes that are "unknown" to it; its "train_labels"; how many "frames" it has labeled, and onto how many
-            more the labels were "propagated"; the rows of the table of the "classes" (see `class_rows`); and the
-            "words" and "notes" of `Understood`.
+            The content of labels.json: the title of the "teacher"; the classes that are "unknown" to it; its
+            "train_labels"; how many "frames" it has labeled, and onto how many more the labels were "propagated"; the
+            rows of the table of the "classes" (see `class_rows`); and the "words" and "notes" of `Understood`.
         """
         options, understood = fitted_options(self.fitted), Understood.read(self.fitted)
         classes = self.context.label_space.classes
         write_preview(folder / PREVIEW, labeled, understood.words, self.fitted / UNCLAIMED, *pictures)
         return {
-            "teacher": None if options is None else options.title,
+            "teacher": options.title,
             "unknown": [classes[k] for k in self.teacher.unknown],
-            "train_labels": None if options is None else options.train_labels,
+            "train_labels": options.train_labels,
             "frames": len(labeled_places(labeled)),
             "propagated": propagate_labels(labeled, self.config.propagate, folder),
             "classes": class_rows(self.teacher, labeled, self.start is not None),

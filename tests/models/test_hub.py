@@ -10,18 +10,13 @@ from unittest.mock import Mock
 
 import httpx
 import pytest
-import torch
-from helpers.toy_video import SPACE, video_on_disk
 from huggingface_hub.errors import LocalEntryNotFoundError
 
 from crossfade.core.errors import DownloadError
 from crossfade.models import hub
 from crossfade.models.frame import encoder_weights
-from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.names.siglip import SIGLIP
 from crossfade.teachers.regions.sam import SAM
-from crossfade.teachers.teach import fit_teacher
 
 SMALL = "facebook/dinov2-small"
 DOWNLOADS = {
@@ -126,14 +121,6 @@ def test_offline_mode_is_named(server, monkeypatch):
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_OFFLINE", True)
     with pytest.raises(DownloadError, match=r"\(HF_HUB_OFFLINE is set\): unset it"):
         DOWNLOADS["dinov2"]()
-
-
-def test_the_warning_of_a_smaller_teacher_has_the_cause(server, tmp_path, caplog):
-    server.status, target = 429, video_on_disk(tmp_path / "target")
-    context = TeacherContext(SPACE, tmp_path, tmp_path / "cache", torch.device("cpu"))
-    fit_teacher(FoundationOptions(optional=True), target, target, None, context, tmp_path / "teacher", 0)
-    (warning,) = [message for message in caplog.messages if "trying dinov2-small in place of dinov2-base" in message]
-    assert "429 Too Many Requests): wait a few minutes" in warning
 
 
 def test_a_socks_proxy_can_be_used_and_a_misspelled_one_is_explained():

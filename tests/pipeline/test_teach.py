@@ -3,26 +3,29 @@
 import shutil
 from pathlib import Path
 
+import numpy as np
 import pytest
 import yaml
+from helpers.quick_adaptation import write_video
 from helpers.small_adaptation import TEACHER
 from helpers.toy_towns import SELF_TRAINING, TOWNS
 
 from crossfade.core.errors import DownloadError, UserError
-from crossfade.core.files import read_json
+from crossfade.core.files import read_json, write_json
 from crossfade.media.thumbnails import thumbnail, to_text
 from crossfade.models.checkpoint_io import load_model
 from crossfade.pipeline.config.experiments import experiment_text
 from crossfade.pipeline.config.schema import check_params, read_params
 from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.offline import runnable_recipe
-from crossfade.pipeline.teach import teach
+from crossfade.pipeline.prepare import prepare_pair
+from crossfade.pipeline.teach import located_answers, teach
 from crossfade.pipeline.train import adapt, train_recipe
-from crossfade.pipeline.workspace import LEFT_OUT, STAND_IN, Workspace
+from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.config import OfflineConfig
 from crossfade.teachers.model import ModelTeacher
-from crossfade.teachers.teach import fitted_version
+from crossfade.teachers.teach import fitted_options
 from crossfade.training.config import Runtime
 from crossfade.training.tracking.provenance import read_run
 
@@ -72,15 +75,53 @@ def test_recipes_share_a_teacher_and_follow_its_changes(workspace):
     assert "whose teacher has read the labels of 1 frames" in (again / "README.md").read_text()
 
 
-def test_the_stage_teach_learns_from_a_file_of_answers_and_follows_its_changes(workspace):
+def answer_about(clip, manifest, **changes):
+    picture = to_text(thumbnail(manifest.image(clip.frames[1].image)))
+    return Answer(**{"video": "drive.mp4", "x": 0.5, "y": 0.5, "label": "sky", "picture": picture} | changes)
+
+
+def test_answers_correct_the_teacher_that_was_fitted_without_them(workspace, monkeypatch):
     params, folder = params_with(answers="answers.json"), workspace.teacher("town", "vit", 0)
-    target = indexed_pair(workspace, params, "town").target
-    picture = to_text(thumbnail(target.manifest.image(target.videos[0].frames[1].image)))
-    for count in (1, 2):
-        answers = [Answer(video="drive.mp4", x=0.5, y=k / 2, label="sky", picture=picture) for k in range(count)]
+    target, before = indexed_pair(workspace, params, "town").target, load_model(folder).description["weights"]
+    monkeypatch.delattr("crossfade.pipeline.teach.fit_teacher")
+    for count in (1, 2, 0):
+        answers = [answer_about(target.videos[0], target.manifest, y=k / 2) for k in range(count)]
         write_answers(workspace.root / "answers.json", answers)
-        teach(workspace, params, "town", "vit", 0, CPU)
-        assert f"{count} answer" in load_model(folder).description["learned_from"]["sky"]
+        described = load_model(teach(workspace, params, "town", "vit", 0, CPU)).description
+        assert f"{count} answer" in described["learned_from"]["sky"] if count else described["weights"] == before
+
+
+def test_answers_that_cannot_be_used_are_explained_and_change_nothing(workspace, caplog):
+    params, note = params_with(answers="answers.json"), workspace.teacher("town", "vit", 0) / "inputs.json"
+    pair, written = indexed_pair(workspace, params, "town"), note.stat().st_mtime_ns
+    scored = answer_about(pair.evaluation.videos[0], pair.target.manifest)
+    write_answers(workspace.root / "answers.json", [scored, scored.model_copy(update={"label": "moon"})])
+    teach(workspace, params, "town", "vit", 0, CPU)
+    assert "1 because their frame is held out of training; 1 because there is no class 'moon'" in caplog.text
+    assert note.stat().st_mtime_ns == written
+
+
+def test_answers_find_held_out_frames_of_renamed_footage(tmp_path):
+    frames = [np.roll(np.random.default_rng(0).integers(0, 256, (6, 8, 3), np.uint8), k, 1) for k in range(8)]
+    write_video(tmp_path / "renamed", [np.kron(frame, np.ones((8, 8, 1), np.uint8)) for frame in frames])
+    target = TOWNS["pairs"]["town"]["target"]
+    raw = RAW | {
+        "data_sets": TOWNS["data_sets"] | {target: {"kind": "footage", "videos": str(tmp_path / "renamed")}},
+        "optical_flow": TOWNS["optical_flow"] | {target: {"estimator": "dis"}},
+        "teachers": {"vit": RAW["teachers"]["vit"] | {"answers": "answers.json"}},
+    }
+    workspace, params = Workspace(tmp_path), check_params(yaml.safe_dump(raw))
+    prepare_pair(workspace, params, "town", 1)
+    pair = indexed_pair(workspace, params, "town")
+    held_out = pair.evaluation.videos[0]
+    seconds = held_out.frames[0].time
+    by_path = Answer(video=str(tmp_path / "renamed"), seconds=seconds, x=0.5, y=0.5, label="sky")
+    picture = to_text(thumbnail(pair.target.manifest.image(held_out.frames[0].image)))
+    write_answers(
+        tmp_path / "answers.json", [by_path, by_path.model_copy(update={"video": "/old", "picture": picture})]
+    )
+    places = [point.place for point in located_answers(pair, params, "vit").points.values()]
+    assert [(clip.name, k) for clip, k in places] == [(held_out.name, 0)] * 2
 
 
 def test_without_pseudo_labels_a_recipe_fails_unless_the_graph_is_that_of_an_earlier_release(workspace):
@@ -125,17 +166,20 @@ def test_with_such_a_graph_experiments_have_their_released_settings(experiment, 
     )
 
 
-@pytest.mark.parametrize(("missing", "fitted"), [(1, "street-dinov2"), (2, "none")])
-def test_a_smaller_model_takes_the_place_of_one_that_cannot_be_downloaded(missing, fitted, workspace, monkeypatch):
-    def fit(config, *_):
-        if config.folder in ("street-dinov2-base", "street-dinov2")[:missing]:
-            raise DownloadError("there is no network")
+def test_nothing_takes_the_place_of_a_teacher_that_cannot_be_downloaded(workspace, monkeypatch):
+    def fit(*_):
+        raise DownloadError("there is no network")
 
     monkeypatch.setattr(ModelTeacher, "fit", fit)
-    teacher = {"kind": "model", "folder": "street-dinov2-base", "optional": True}
-    params = check_params(yaml.safe_dump(RAW | {"teachers": {"vit": teacher}}))
-    assert fitted_version(teach(workspace, params, "town", "vit", 0, CPU)) == fitted
-    assert (workspace.teacher("town", "vit", 0) / STAND_IN).is_file()
+    params = check_params(yaml.safe_dump(RAW | {"teachers": {"vit": MODEL}}))
+    with pytest.raises(DownloadError, match="there is no network"):
+        teach(workspace, params, "town", "vit", 0, CPU)
+
+
+def test_a_stored_folder_without_a_teacher_says_what_to_do(tmp_path):
+    write_json(tmp_path / "teacher.json", {"options": None})
+    with pytest.raises(UserError, match="none could be downloaded when it was written: delete it"):
+        fitted_options(tmp_path)
 
 
 def test_a_model_teaches_without_a_source(tmp_path):

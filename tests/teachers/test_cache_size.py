@@ -31,6 +31,7 @@ def fit(request, tmp_path, monkeypatch):
     """Fits a teacher to 3 frames of a source and 4 of a target; returns its weights and how many frames it encoded."""
     source, target = video_on_disk(tmp_path / "source"), video_on_disk(tmp_path / "target", 12, labeled=False)
     places = [(target.videos[0], k) for k in (8, 9, 10, 11)]  # which the source lacks
+    monkeypatch.setattr("crossfade.teachers.teach.varied_frames", lambda *_: places)
     names = str(tiny_siglip()) if request.param == "with names" else None
     context = TeacherContext(SPACE, tmp_path, tmp_path / "cache", torch.device("cpu"))
     calls, encode = [], FrozenViT.encode
@@ -41,7 +42,7 @@ def fit(request, tmp_path, monkeypatch):
         calls.clear()
         head = TEACHER["head"] | {"patches": patches}
         config = FoundationOptions(**TEACHER | {"size": (192, 288), "names": names, "head": head})
-        fit_teacher(config, source, target, None, context, tmp_path / "teacher", 0, frames=places)
+        fit_teacher(config, source, target, None, context, tmp_path / "teacher", 0)
         return (tmp_path / "teacher/model.safetensors").read_bytes(), len(calls)
 
     return fitted

@@ -1,6 +1,5 @@
 """The class names as a teacher: their phrases, the image-text model, and the rule that weighs them against labels."""
 
-import logging
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -32,7 +31,7 @@ from crossfade.teachers.names.siglip import PhraseScorer
 from crossfade.teachers.names.weighing import Check, NameWeights
 from crossfade.teachers.overview import UNCLAIMED, Understood, changed_classes
 from crossfade.teachers.rules import Rules
-from crossfade.teachers.teach import discard_stand_in, fit_teacher, fitted_version, load_fitted
+from crossfade.teachers.teach import fit_teacher, load_fitted
 
 HEAD = {"source_steps": 40, "target_steps": 2, "batch": 64}
 
@@ -245,7 +244,7 @@ def test_no_model_is_loaded_for_names_that_say_nothing(fit, monkeypatch):
     assert fit([f"class_{k}" for k in range(4)])[1] > 0.9
 
 
-def test_an_optional_teacher_does_without_names_that_cannot_be_downloaded(fit, tmp_path, monkeypatch, caplog):
+def test_names_that_cannot_be_downloaded_are_an_error(fit, monkeypatch, caplog):
     from huggingface_hub.errors import LocalEntryNotFoundError
 
     def offline(*_, **__):
@@ -253,14 +252,9 @@ def test_an_optional_teacher_does_without_names_that_cannot_be_downloaded(fit, t
 
     monkeypatch.setattr(reading, "PhraseScorer", PhraseScorer)
     monkeypatch.setattr("huggingface_hub.hf_hub_download", offline)
-    with pytest.raises(DownloadError, match="reads the class names, cannot be downloaded"):
+    with pytest.raises(DownloadError, match=r"reads the class names, cannot be downloaded.*set `names` of the teacher"):
         fit(SPACE.classes)
-    with caplog.at_level(logging.WARNING):
-        assert fit(SPACE.classes, optional=True)[1] > 0.9
     assert "downloading google/siglip2-base-patch16-224 (1.5 GB)" in caplog.text
-    assert fitted_version(tmp_path / "teacher") == "test_vit"
-    discard_stand_in(tmp_path / "teacher", FoundationOptions(**TEACHER, names="siglip2-base"))
-    assert not (tmp_path / "teacher").exists()
 
 
 def test_a_model_in_a_folder_scores_patches_and_serves_other_phrases_from_the_cache(tmp_path, monkeypatch):

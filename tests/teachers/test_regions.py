@@ -28,7 +28,7 @@ from crossfade.teachers.regions.catalog import Catalog
 from crossfade.teachers.regions.clutter import without_clutter
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.rules import Rules
-from crossfade.teachers.teach import Labeler, fit_teacher, fitted_version
+from crossfade.teachers.teach import Labeler, fit_teacher
 
 pytestmark = pytest.mark.slow
 
@@ -186,16 +186,14 @@ def test_the_target_is_not_searched_for_regions_that_would_draw_nothing(label, m
     assert (labels[scene(11) == 2] == 2).mean() > 0.6
 
 
-def test_an_optional_teacher_does_without_regions_that_cannot_be_downloaded(label, tmp_path, monkeypatch, caplog):
+def test_regions_that_cannot_be_downloaded_are_an_error(label, monkeypatch, caplog):
     def offline(*_, **__):
         raise LocalEntryNotFoundError("offline")
 
     monkeypatch.setattr("huggingface_hub.hf_hub_download", offline)
     with pytest.raises(DownloadError, match="finds the outlines, cannot be downloaded"):
         label("sam2.1-tiny")
-    assert (label("sam2.1-tiny", optional=True)[0] == scene(11)).mean() > 0.8
     assert "downloading facebook/sam2.1-hiera-tiny (156 MB)" in caplog.text
-    assert fitted_version(tmp_path / "teacher") == "test_vit"
 
 
 @pytest.mark.parametrize("precision", [Precision(), Precision(bf16=True)])

@@ -13,6 +13,7 @@ from crossfade.core.errors import UserError, error_context
 from crossfade.core.files import atomic_path, read_json, writing
 from crossfade.core.lease import lease
 from crossfade.core.validation import Section, validated
+from crossfade.core.versions import CORRECTION
 from crossfade.media.thumbnails import from_text
 from crossfade.teachers.answers.marks import mask_from_text
 
@@ -143,6 +144,15 @@ def added_classes(answers: Sequence[Answer]) -> list[str]:
 def version(answers: Sequence[Answer]) -> str:
     """Hash some answers, so that a page can say which ones it has seen."""
     return hashlib.sha256(repr([(each.seconds, each.x, each.y, each.label) for each in answers]).encode()).hexdigest()
+
+
+def answers_hash(answers: Sequence[Answer], with_pictures: bool = False) -> str:
+    """Hash what some answers teach, which `mark_taught` does not change."""
+    ignored = {"taught", "region", "new_class", *([] if with_pictures else ["picture"])}
+    rows = [each.model_dump(exclude=ignored) for each in answers]
+    if any(regions := [each.region for each in answers]):
+        rows.append({"regions": regions, "correction": CORRECTION})
+    return hashlib.sha256(json.dumps(rows).encode()).hexdigest()
 
 
 def describe_left_out(reasons: Mapping[str, int], what: str) -> str:

@@ -1,9 +1,8 @@
 """Give answers their frames and classes in a target, and say why any of them cannot be used."""
 
 import hashlib
-import logging
 from collections import Counter
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple, final
@@ -19,11 +18,9 @@ from crossfade.media.thumbnails import thumbnail, to_text
 from crossfade.media.video.identity import content_id, possible_paths
 from crossfade.media.video.moments import Moment
 from crossfade.media.video.reader import open_frames
-from crossfade.teachers.answers.file import Answer, describe_left_out, read_answers
+from crossfade.teachers.answers.file import Answer, describe_left_out
 from crossfade.teachers.answers.frames import FrameFinder, Seen, search_videos
 from crossfade.teachers.base import LabeledPoint
-
-_log = logging.getLogger(__name__)
 
 FOLDER, FOUND = "answered_frames", "found.json"
 """The folder in a teacher's cache with the frames that were read from videos, and the list of those of one search."""
@@ -148,35 +145,16 @@ class Locator:
         return found
 
 
-def read_points(file: Path, target: Domain, cache: Path, scored: bool = True) -> list[LabeledPoint]:
-    """Locate the answers of a project. Its videos are those that the answers name.
-
-    If its other splits are `scored` with labels, answers about their frames are left out.
-
-    Raises:
-        UserError: the file cannot be read, or none of its answers can be used.
-    """
-    answers = read_answers(file)
-    videos = [video for name in dict.fromkeys(each.video for each in answers) for video in _present(name, file.parent)]
-    located = Locator(target, videos, cache).locate(answers, target.label_space, target.splits if scored else None)
-    if not located.labeled:
-        raise UserError(
-            "; ".join([f"{file} has no answer that the teacher can use", *located.sentences])
-            + ": give the answers.json that crossfade review --teach wrote for these videos, or remove `answers`"
-        )
-    _log.warning("%s: %s", file, "; ".join(located.sentences))
-    return [*located.labeled.values()]
-
-
-def _present(video: str, folder: Path) -> list[Path]:
-    """Find a video where it was, or where it has moved along with a folder."""
-    for path in possible_paths(Path(video), folder):
-        try:
-            open_frames(path, partly=True)
-        except UserError:  # there is no video at this place
-            continue
-        return [path]
-    return []
+def named_videos(answers: Sequence[Answer], folder: Path) -> Iterator[Path]:
+    """Find the videos of some answers where they were, or where they have moved along with a folder."""
+    for video in dict.fromkeys(answer.video for answer in answers):
+        for path in possible_paths(Path(video), folder):
+            try:
+                open_frames(path, partly=True)
+            except UserError:  # there is no video at this place
+                continue
+            yield path
+            break
 
 
 def _name(content: bytes) -> str:

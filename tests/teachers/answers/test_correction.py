@@ -14,6 +14,7 @@ from helpers.toy_video import SPACE, scene, video_on_disk
 from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import resize_labels
+from crossfade.media.thumbnails import thumbnail, to_text
 from crossfade.models.checkpoint_io import load_model
 from crossfade.teachers.answers.correction import Corrected, Corrector
 from crossfade.teachers.answers.file import Answer, write_answers
@@ -24,6 +25,7 @@ from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.rules import Rules
+from crossfade.teachers.teach import teacher_code
 
 pytestmark = pytest.mark.slow
 
@@ -160,8 +162,9 @@ def test_the_head_learns_a_new_class_unless_a_source_model_labels_it(fitted, tmp
 def test_the_version_of_a_teacher_follows_its_answers_but_not_who_has_learned_them(tmp_path):
     config, versions = CONFIG.model_copy(update={"answers": "answers.json"}), []
     with pytest.raises(UserError, match="`answers` are missing"):
-        FoundationTeacher.version(config, tmp_path)
-    for change in ({}, {"taught": True}, {"label": "Red"}):
+        teacher_code(config, tmp_path)
+    picture = to_text(thumbnail(np.zeros((8, 8, 3), np.uint8)))
+    for change in ({}, {"taught": True, "picture": picture}, {"label": "Red"}):
         write_answers(tmp_path / "answers.json", [Answer(**{"video": "a", "x": 0, "y": 0, "label": "Blue"} | change)])
-        versions.append(FoundationTeacher.version(config, tmp_path))
+        versions.append(teacher_code(config, tmp_path))
     assert versions[0] == versions[1] != versions[2]

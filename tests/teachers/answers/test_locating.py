@@ -7,16 +7,15 @@ import pytest
 from helpers.quick_adaptation import write_video
 from helpers.toy_video import SPACE, video_on_disk
 
-from crossfade.core.errors import UserError
 from crossfade.core.files import write_png
 from crossfade.media.thumbnails import thumbnail, to_text
 from crossfade.media.video.moments import Moment
 from crossfade.media.video.reader import open_frames
 from crossfade.pipeline.adaptation.start import Start
 from crossfade.teachers.answers import locating
-from crossfade.teachers.answers.file import Answer, write_answers
+from crossfade.teachers.answers.file import Answer
 from crossfade.teachers.answers.frames import FrameFinder
-from crossfade.teachers.answers.locating import Locator, read_points
+from crossfade.teachers.answers.locating import Locator, named_videos
 
 
 class Footage:
@@ -37,12 +36,15 @@ class Footage:
     def locate(self, *answers, space=SPACE):
         return Locator(self.target, [self.photos], self.root / "cache").locate(answers, space)
 
-    def in_adapt(self, *answers):
+    def in_footage(self, *answers):
         return self.numbers(self.locate(*answers).points.values())
 
-    def in_project(self, *answers):
-        write_answers(self.root / "answers.json", answers)
-        return self.numbers(read_points(self.root / "answers.json", self.target, self.root / "cache"))
+    def where_scored(self, *answers):
+        locator = Locator(self.target, [*named_videos(answers, self.root)], self.root / "cache")
+        return locator.locate(answers, SPACE, ("train",))
+
+    def in_named_videos(self, *answers):
+        return self.numbers(self.where_scored(*answers).points.values())
 
     def numbers(self, points):
         return [[np.array_equal(self.target.image(*p.place), each) for each in self.images].index(True) for p in points]
@@ -53,7 +55,7 @@ def footage(tmp_path):
     return Footage(tmp_path)
 
 
-@pytest.fixture(params=["in_adapt", "in_project"])
+@pytest.fixture(params=["in_footage", "in_named_videos"])
 def find(request, footage):
     return getattr(footage, request.param)
 
@@ -83,9 +85,9 @@ def test_among_like_photos_an_answer_follows_its_own_when_their_times_shift(foot
 
 
 def test_a_project_learns_nothing_about_scored_frames(footage):
-    assert footage.in_adapt(footage.about(11)) == [11]
-    with pytest.raises(UserError, match=r"no answer that the teacher can use.*2 because their frame is held out"):
-        footage.in_project(footage.about(11), footage.about(10, picture=None))
+    assert footage.in_footage(footage.about(11)) == [11]
+    located = footage.where_scored(footage.about(11), footage.about(10, picture=None))
+    assert (located.points, located.unused) == ({}, {"their frame is held out of training": 2})
 
 
 def test_nor_about_a_frame_between_two_scored_ones(footage):
@@ -94,8 +96,8 @@ def test_nor_about_a_frame_between_two_scored_ones(footage):
     footage.target = replace(footage.target, manifest=replace(footage.target.manifest, videos=clips))
     write_video(video := footage.root / "fast.mp4", [footage.images[k] for k in (10, 5, 11)])
     write_png(footage.target.manifest.root / val.frames[0].image, next(iter(open_frames(video))))
-    with pytest.raises(UserError, match="1 because their frame is held out"):
-        footage.in_project(footage.about(1, video=str(video), picture=None))
+    located = footage.where_scored(footage.about(1, video=str(video), picture=None))
+    assert located.unused == {"their frame is held out of training": 1}
 
 
 def test_an_added_class_is_no_part_of_the_background_of_a_street():
