@@ -20,9 +20,10 @@ MAX_LOADERS = 8
 
 
 def available_cores() -> int:
-    """Return the number of cores in this process's allocation, or of the machine (macOS), within any CPU quota."""
-    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    return min(cores, _cores_of_quota() or cores)
+    """Return the number of cores in this process's allocation, within any CPU quota of its container."""
+    import joblib  # here, because it imports numpy, which most commands do not need to start
+
+    return int(joblib.cpu_count())
 
 
 def _cores_of_quota() -> int | None:

@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING, Any
 from crossfade.core.environment import check_system
 from crossfade.core.errors import DISK_BROKEN, DISK_FULL, NO_ACCESS, UserError, as_os_error
 from crossfade.core.lease import has_ended, this_process
-from crossfade.core.text import read_text
 
 if TYPE_CHECKING:
     import numpy as np
@@ -33,8 +32,6 @@ MEMBER_DATE = (1980, 1, 1, 0, 0, 0)
 
 DAMAGED_ZIP = (OSError, KeyError, ValueError, RuntimeError, EOFError, struct.error, zipfile.BadZipFile, zlib.error)
 """The exceptions that zipfile raises for a damaged file, depending on where the damage is."""
-_COMMA = re.compile(r'("(?:[^"\\]|\\.)*")|,(?=\s*[}\]])')
-"""Matches a JSON string, which is kept, or a trailing comma, which is removed."""
 _PARTS = ".*.part*"
 _PART = re.compile(r"\.(?P<process>\w+-\d+-\d+)-\w+\.part(\.\w+)?")
 
@@ -209,18 +206,21 @@ def read_json(path: Path) -> Any:
         return found
 
     try:
-        text = read_text(path)
-        try:
-            value = json.loads(text, object_pairs_hook=unique)
-        except json.JSONDecodeError:
-            value = json.loads(_COMMA.sub(r"\1", text), object_pairs_hook=unique)
+        value = json.loads(path.read_bytes(), object_pairs_hook=unique)
     except FileNotFoundError as error:
         raise UserError(f"{path} is missing: run the stage that makes it (dvc repro) first") from error
+    except (PermissionError, IsADirectoryError) as error:
+        raise UserError(f"{path} cannot be read ({error.strerror}): give a readable JSON file") from error
     except (ValueError, RecursionError) as error:  # also for bytes that are not UTF-8, and for nesting without end
         raise UserError(
             f"{path} is not valid JSON ({error}): correct it if you wrote it, else delete it and run its stage again"
         ) from error
-    return _without_checksum(path, value) if isinstance(value, dict) and value else value
+    if isinstance(value, dict) and CHECKSUM in value and value.pop(CHECKSUM) != _checksum(value):
+        raise UserError(
+            f"{path} is damaged or was edited, as its checksum differs: copy or make it again, or remove its entry "
+            f"'{CHECKSUM}' to keep the change"
+        )
+    return value
 
 
 def read_note(path: Path) -> dict[str, Any] | None:
@@ -230,20 +230,6 @@ def read_note(path: Path) -> dict[str, Any] | None:
     except UserError:
         return None
     return value if isinstance(value, dict) else None
-
-
-def _without_checksum(path: Path, value: dict[str, Any]) -> dict[str, Any]:
-    """Verify and remove the checksum, if any. It is the last entry, so it is found even if its key is damaged."""
-    name = CHECKSUM if CHECKSUM in value else next(reversed(value))
-    noted = value.pop(name)
-    if noted == _checksum(value):
-        return value
-    if name == CHECKSUM:
-        raise UserError(
-            f"{path} is damaged or was edited, as its checksum differs: copy or make it again, or remove its entry "
-            f"'{CHECKSUM}' to keep the change"
-        )
-    return value | {name: noted}
 
 
 def _checksum(value: dict[str, Any]) -> str:

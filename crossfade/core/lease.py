@@ -4,28 +4,22 @@ import hashlib
 import logging
 import os
 import platform
-import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
-from random import SystemRandom
+
+from filelock import SoftFileLease, Timeout
 
 from crossfade.core.errors import UserError
 
-HEARTBEAT_SECONDS = 30.0
-"""Seconds between two renewals of a lease."""
-
-EXPIRY_SECONDS = 180.0
-"""Seconds without a heartbeat after which a process on another machine (or before a reboot) is assumed to be dead."""
-
-MAX_WAIT_SECONDS = 60.0
-"""Seconds to wait for a live holder of the lease, which may be shutting down."""
-
+EXPIRY_SECONDS = 120.0
+"""Seconds without a heartbeat after which a process on another machine is assumed to be dead."""
+MAX_WAIT_SECONDS = EXPIRY_SECONDS + 10
+"""Seconds to wait for the holder of a lease, within which that of a lost machine expires."""
 QUIET_SECONDS = 1.0
 """Seconds of waiting after which a line says for whom."""
-
 PROCESSES = Path("/proc")
 """The folder in which Linux describes its processes."""
 
@@ -33,77 +27,41 @@ _log = logging.getLogger(__name__)
 
 
 @contextmanager
-def lease(folder: Path, subject: str = "") -> Iterator[None]:
-    """Lock a folder against other processes inside a `with` block; the folder is created if it is missing.
+def lease(folder: Path, subject: str = "folder") -> Iterator[None]:
+    """Lock a folder, or its part `subject`, against other processes and threads; a missing folder is created.
 
-    The lease is a file whose name identifies the process and whose modification time is the last heartbeat. It needs no
-    file system lock, so it also works between machines that share a disk. If the holder stops sending heartbeats, this
-    function waits until its lease has expired. A lease with a `subject` locks only that part of the folder, also
-    against other threads, and its file is hidden.
+    The lease is a hidden file with a heartbeat. It needs no file system lock, so it also works between machines that
+    share a disk.
 
     Raises:
         UserError: a live process holds the lease for longer than `MAX_WAIT_SECONDS`.
     """
-    prefix, thread = (f".{subject}.", f"{threading.get_native_id()}.") if subject else ("", "")
-    own, released = folder / f"{prefix}{thread}{this_process()}.lease", threading.Event()
-
-    def renew() -> None:
-        while not released.wait(HEARTBEAT_SECONDS):
-            with suppress(FileNotFoundError):  # released in this moment
-                os.utime(own)
-
-    folder.mkdir(parents=True, exist_ok=True)
+    file = folder.absolute() / f".{subject}.lease"
+    lock = SoftFileLease(file, lease_duration=EXPIRY_SECONDS, is_singleton=True)  # a holder may take it again
+    _acquire(lock, folder)
     try:
-        _acquire(own, f"{prefix}*.lease")
-        threading.Thread(target=renew, name="lease", daemon=True).start()
         yield
     finally:
-        released.set()
-        own.unlink(missing_ok=True)
+        lock.release()
 
 
-def _acquire(own: Path, pattern: str) -> None:
-    """Write the lease `own`, as soon as no other one that matches a pattern is valid."""
-    began, is_announced = time.monotonic(), False
+def _acquire(lock: SoftFileLease, folder: Path) -> None:
+    """Wait for a lease, and say for whom."""
+    file, began, is_announced = Path(lock.lock_file), time.monotonic(), False
     while True:
-        own.parent.mkdir(parents=True, exist_ok=True)  # a holder may remove a folder that it leaves empty
-        own.write_text(platform.node(), encoding="utf-8")
-        holder = next((other for other in own.parent.glob(pattern) if other != own and _is_held(other, own)), None)
-        if holder is None:
+        with suppress(Timeout, FileNotFoundError):  # a holder may remove a folder that it leaves empty
+            lock.acquire(timeout=QUIET_SECONDS)
             return
-        waited = time.monotonic() - began
-        with suppress(FileNotFoundError):  # released in this moment
-            who = f"process {_process(holder).split('-')[1]} on {holder.read_text(encoding='utf-8')}"
-            if waited >= MAX_WAIT_SECONDS and not _is_silent(holder, own, 2 * HEARTBEAT_SECONDS):
-                raise UserError(f"{who} is working in {own.parent}: wait until it has ended, or stop it")
-            if waited >= QUIET_SECONDS and not is_announced:
-                _log.warning("waiting for %s, which is working in %s", who, own.parent)
-                is_announced = True
-        # Processes that start together see each other's leases, so each withdraws its own for a random time.
-        own.unlink()
-        time.sleep(SystemRandom().uniform(0.02, 0.3))
-
-
-def _process(file: Path) -> str:
-    """Return the identifier of the process that a lease belongs to."""
-    return file.stem.rpartition(".")[2]
-
-
-def _is_held(other: Path, own: Path) -> bool:
-    """Return whether another process's lease is still valid, and delete it if it is not."""
-    if has_ended(_process(other)) or _is_silent(other, own, EXPIRY_SECONDS):
-        other.unlink(missing_ok=True)
-    return other.exists()
-
-
-def _is_silent(other: Path, own: Path, seconds: float) -> bool:
-    """Return whether a process on another machine has not renewed its lease for `seconds`."""
-    own.touch()  # also creates it anew, if this process was stopped for so long that another one removed it
-    try:
-        silence = own.stat().st_mtime - other.stat().st_mtime  # both by the clock of the disk
-    except FileNotFoundError:  # released in this moment
-        return False
-    return silence > seconds and not _process(other).startswith(_machine())
+        owner, is_late = lock.owner, time.monotonic() - began >= MAX_WAIT_SECONDS
+        who = "another process" if owner is None else f"process {owner.pid} on {owner.hostname.partition('?')[0]}"
+        if is_late and owner is not None:
+            raise UserError(f"{who} is working in {folder}: wait until it has ended, or stop it")
+        if is_late:  # a kill or a power failure has left the file empty, and such a lease never expires
+            file.unlink(missing_ok=True)
+            began = time.monotonic()
+        elif not is_announced:
+            _log.warning("waiting for %s, which is working in %s", who, folder)
+            is_announced = True
 
 
 def this_process() -> str:

@@ -19,7 +19,6 @@ from numpy.typing import NDArray
 from crossfade.core.errors import UserError
 from crossfade.core.files import expanded, read_json, read_note, sha256, write_json
 from crossfade.core.progress import ProgressBar
-from crossfade.core.room import check_disk, free_disk
 from crossfade.core.spacing import spread_evenly
 from crossfade.core.versions import OPTICAL_FLOW, up_to_date
 from crossfade.core.workers import in_processes
@@ -42,8 +41,6 @@ INDEX = "index.json"
 
 SAMPLED_PAIRS = 6
 """The number of pairs of frames from which the size of a data set's optical flow is extrapolated."""
-MAX_BYTES_PER_PIXEL = 6
-"""More than a vector takes without compression, with its validity and its half-size copy."""
 
 RECORDED_PARAMETERS = (
     "estimator", "preset", "weights", "spans", "max_gap", "relative_tolerance", "absolute_tolerance",
@@ -112,7 +109,7 @@ def estimate_data_set(
     `after_each` is called after each video, in place of drawing a progress bar.
 
     Raises a UserError if a frame cannot be read or differs in size from its video, exact optical flow is configured but
-    the data set has none, optical flow is too large for its format or the disk, or the estimator lacks its weights.
+    the data set has none, optical flow is too large for its format, or the estimator lacks its weights.
     """
     bare = replace(manifest, videos=(), files=None)  # a worker needs neither
     longest = max((len(video.frames) for video in manifest.videos), default=0)
@@ -134,9 +131,6 @@ def estimate_data_set(
     if missing:
         if config.estimator not in ARCHIVE_FILLERS:
             build_estimator(config, device)  # raises an error for missing weights before any work
-        if MAX_BYTES_PER_PIXEL * sum(job.pixels for job in missing) > free_disk(folder):  # or no sample is needed
-            advice = f"set a smaller `size` or fewer `spans` in optical_flow.{manifest.data_set}"
-            check_disk(folder, missing_bytes(manifest, config, folder), "the optical flow", advice)
         title, done = f"optical flow of {manifest.data_set}", len(jobs) - len(missing)
         shown = after_each is None and not are_stills(manifest.videos)
         with ProgressBar(title, len(jobs), completed=done, shown=shown) as bar:

@@ -6,21 +6,13 @@ what it would have read from the data set; a video without a shard is read from 
 a hash of the data set's content, the size, and the version of `Domain.image`, so that outdated shards are never read.
 """
 
-import logging
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from crossfade.core.files import png_bytes, write_zip, writing
-from crossfade.core.progress import readable
-from crossfade.core.room import MIN_ANNOUNCED, check_disk
+from crossfade.core.files import png_bytes, write_zip
 from crossfade.data.dataset import RESIZE_VERSION, Domain, resize_labels, shard_of
 from crossfade.data.manifest import Video
-
-BYTES_PER_PIXEL = 2.0
-"""A generous estimate of the size of a frame as PNG with its label."""
-
-_log = logging.getLogger(__name__)
 
 
 def shards_folder(shards: Path, content: str, size: tuple[int, int]) -> Path:
@@ -31,23 +23,14 @@ def shards_folder(shards: Path, content: str, size: tuple[int, int]) -> Path:
 def write_shards(domain: Domain, folder: Path, workers: int = 1) -> Iterator[tuple[Video, bool]]:
     """Write a domain's missing shards in parallel, and yield each video with whether its shard is new.
 
-    Existing shards are kept. Raises a UserError if a frame cannot be read, or the disk has too little free space.
+    Existing shards are kept. Raises a UserError if a frame cannot be read, or the disk is full.
     """
-    height, width = domain.size
-    missing = [video for video in domain.videos if not (folder / shard_of(video)).is_file()]
-    needed = int(sum(len(video.frames) for video in missing) * height * width * BYTES_PER_PIXEL)
-    with writing(folder):
-        folder.mkdir(parents=True, exist_ok=True)
-    check_disk(folder, needed, f"writing the shards of '{domain.manifest.data_set}'", "choose another folder")
-    if needed >= MIN_ANNOUNCED:
-        _log.warning("the shards of '%s' take about %s in %s", domain.manifest.data_set, readable(needed), folder)
     original = domain.without_shards()
 
     def write(video: Video) -> tuple[Video, bool]:
         path = folder / shard_of(video)
         if path.is_file():
             return video, False
-        path.parent.mkdir(parents=True, exist_ok=True)
         write_zip(path, members(video))
         return video, True
 

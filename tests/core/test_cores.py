@@ -28,11 +28,3 @@ def test_threads_spin_only_on_idle_cores_without_a_quota(loads, quota, variables
     monkeypatch.delitem(sys.modules, "torch", raising=False)
     cores.spin_on_idle_cores()
     assert os.environ.get("GOMP_SPINCOUNT") == expected
-
-
-@pytest.mark.parametrize(("quota", "expected"), [("max", 128), (800_000, 8), (50_000, 1), (20_000_000, 128)])
-def test_a_container_has_the_cores_of_its_quota(quota, expected, tmp_path, monkeypatch):
-    (tmp_path / "cpu.max").write_text(f"{quota} 100000\n")
-    monkeypatch.setattr(cores, "CPU_QUOTA", tmp_path / "cpu.max")
-    monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(128))
-    assert cores.available_cores() == expected

@@ -1,9 +1,9 @@
 """A folder has one holder; a process that was killed holds nothing."""
 
 import os
+import socket
 import subprocess
 import sys
-import time
 
 import pytest
 
@@ -17,6 +17,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture(autouse=True)
 def _impatient(monkeypatch):
     monkeypatch.setattr(module, "MAX_WAIT_SECONDS", 0.0)
+    monkeypatch.setattr(module, "QUIET_SECONDS", 0.05)
 
 
 HOLD = """
@@ -38,35 +39,34 @@ def test_a_second_process_is_refused_until_the_first_is_killed(tmp_path):
             pass
         holder.kill()
     with lease(tmp_path):
-        assert [file.stem for file in tmp_path.iterdir()] == [this_process()]
+        assert [file.name for file in tmp_path.iterdir()] == [".folder.lease"]
     assert not [*tmp_path.iterdir()]
 
 
-def test_another_machine_holds_a_folder_as_long_as_its_heart_beats(tmp_path, monkeypatch):
-    other = tmp_path / "0a1b2c3d-1-100.lease"
-    other.write_text("elsewhere")
-    with pytest.raises(UserError, match="process 1 on elsewhere"), lease(tmp_path):
+def test_a_lost_machine_is_waited_for(tmp_path, monkeypatch, caplog):
+    """It stops renewing its lease; the training continues elsewhere without a further attempt."""
+    monkeypatch.setattr(module, "EXPIRY_SECONDS", 0.5)
+    with lease(tmp_path):
+        record = (tmp_path / ".folder.lease").read_text()
+    (tmp_path / ".folder.lease").write_text(record.replace(socket.gethostname(), "elsewhere"))
+    with pytest.raises(UserError, match=rf"process {os.getpid()} on elsewhere is working"), lease(tmp_path):
         pass
-    monkeypatch.setattr(module, "HEARTBEAT_SECONDS", 0.01)
-    os.utime(other, (0, time.time() - module.EXPIRY_SECONDS - 1))
+    monkeypatch.setattr(module, "MAX_WAIT_SECONDS", 20.0)
     with lease(tmp_path):
-        assert not other.exists()
-        (own,) = tmp_path.iterdir()
-        os.utime(own, (0, 0))
-        deadline = time.monotonic() + 20
-        while own.stat().st_mtime == 0 and time.monotonic() < deadline:
-            time.sleep(0.01)
-        assert own.stat().st_mtime > 0
+        assert caplog.messages == [f"waiting for process {os.getpid()} on elsewhere, which is working in {tmp_path}"]
 
 
-def test_a_process_that_went_silent_is_waited_for(tmp_path, monkeypatch):
-    """A machine that is lost stops renewing its lease; the training continues elsewhere without a further attempt."""
-    monkeypatch.setattr(module, "EXPIRY_SECONDS", 63.0)
-    other = tmp_path / "0a1b2c3d-1-100.lease"
-    other.write_text("elsewhere")
-    os.utime(other, (0, time.time() - 61))
+def test_a_lease_that_was_never_written_ends(tmp_path):
+    (tmp_path / ".folder.lease").touch()
     with lease(tmp_path):
-        assert not other.exists()
+        assert (tmp_path / ".folder.lease").read_text()
+
+
+def test_a_holder_may_take_its_lease_again(tmp_path):
+    with lease(tmp_path):
+        with lease(tmp_path):
+            pass
+        assert [*tmp_path.iterdir()]
 
 
 def test_a_process_is_known_by_its_start_not_by_its_number_alone():

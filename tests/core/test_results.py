@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 from safetensors import SafetensorError
 
-from crossfade.core import lease
 from crossfade.core.errors import UserError, message_for
 from crossfade.core.files import write_json
 from crossfade.core.results import checksums, creating, first_damaged, locked, replacing
@@ -87,15 +86,6 @@ def test_threads_that_start_together_take_turns(tmp_path):
     with ThreadPoolExecutor(4) as pool:
         [*pool.map(work, range(4))]
     assert (len(inside), inside[::2]) == (8, inside[1::2])
-
-
-def test_who_waits_says_for_whom(tmp_path, monkeypatch, caplog):
-    monkeypatch.setattr(lease, "QUIET_SECONDS", 0.0)
-    monkeypatch.setattr(lease, "MAX_WAIT_SECONDS", 0.5)
-    (tmp_path / ".result.7.0a1b2c3d-7-100.lease").write_text("elsewhere")
-    with pytest.raises(UserError, match=f"process 7 on elsewhere is working in {tmp_path}: wait"), locked(tmp_path):
-        pass
-    assert caplog.messages == [f"waiting for process 7 on elsewhere, which is working in {tmp_path}"]
 
 
 def test_a_new_folder_never_replaces_what_another_process_has_written(tmp_path):

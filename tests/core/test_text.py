@@ -1,7 +1,5 @@
 """Text files are read as people, Windows and spreadsheets save them, or refused with their name."""
 
-import codecs
-
 import pytest
 
 from crossfade.core.errors import UserError, unknown_name
@@ -20,16 +18,19 @@ TEXT = "a: stra\u00dfe\nb: 2\n"
         TEXT.encode("utf-8-sig"),
         TEXT.replace("\n", "\r\n").encode(),
         TEXT.replace("\n", "\r").encode(),
-        TEXT.encode("utf-16"),
-        TEXT.replace("\n", "\r\n").encode("utf-16-le"),
-        TEXT.encode("utf-16-be"),
-        codecs.BOM_UTF16_BE + TEXT.encode("utf-16-be"),
-        TEXT.encode("utf-32"),
     ],
 )
-def test_every_encoding_of_unicode_gives_the_same_text(tmp_path, content):
+def test_marks_and_line_endings_change_nothing(tmp_path, content):
     (tmp_path / "a.txt").write_bytes(content)
     assert read_text(tmp_path / "a.txt") == TEXT
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize("read", [read_text, read_project_text])
+def test_wide_encodings_are_named(tmp_path, encoding, read):
+    (tmp_path / "a.txt").write_text(TEXT, encoding=encoding)
+    with pytest.raises(UserError, match=r"a\.txt is saved as UTF-16, .*: save it as UTF-8"):
+        read(tmp_path / "a.txt")
 
 
 def test_other_encodings_are_named(tmp_path):
@@ -40,17 +41,13 @@ def test_other_encodings_are_named(tmp_path):
         read_text(tmp_path)
 
 
-def test_what_dvc_reads_too_has_to_be_utf_8(tmp_path):
-    (tmp_path / "params.yaml").write_text(TEXT, encoding="utf-8-sig")
-    assert read_project_text(tmp_path / "params.yaml") == TEXT
-    (tmp_path / "params.yaml").write_text(TEXT, encoding="utf-16")
-    with pytest.raises(UserError, match=r"params\.yaml is saved as UTF-16, which DVC cannot read: save it as UTF-8"):
-        read_project_text(tmp_path / "params.yaml")
-
-
-def test_json_may_have_a_comma_behind_the_last_entry(tmp_path):
-    (tmp_path / "a.json").write_text('\ufeff{"a": [1, 2,], "b": ",}",\r\n}', encoding="utf-8")
-    assert read_json(tmp_path / "a.json") == {"a": [1, 2], "b": ",}"}
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_json_may_have_a_mark_and_a_stray_comma_is_located(tmp_path, encoding):
+    (tmp_path / "a.json").write_text('{"a": [1, 2]\r\n}', encoding=encoding)
+    assert read_json(tmp_path / "a.json") == {"a": [1, 2]}
+    (tmp_path / "a.json").write_text('{"a": 1,\r\n"b": [1, 2,]}', encoding=encoding)
+    with pytest.raises(UserError, match=r"a\.json is not valid JSON \(.*line 2 column"):
+        read_json(tmp_path / "a.json")
 
 
 @pytest.mark.parametrize(
@@ -63,7 +60,7 @@ def test_json_may_have_a_comma_behind_the_last_entry(tmp_path):
     ],
 )
 def test_lists_may_come_from_a_spreadsheet(tmp_path, text):
-    (tmp_path / "train.txt").write_text(text, encoding="utf-16")
+    (tmp_path / "train.txt").write_text(text, encoding="utf-8-sig")
     lines = read_lines(tmp_path / "train.txt", "")
     assert [listed_paths(line) for _, line in lines] == [["x/a 1.png", "y/a.png"], ["x/b.png", "y/b.png"]]
 

@@ -93,10 +93,11 @@ def subject(call: Call) -> str:
 
 def leftovers(folder: Path) -> list[Path]:
     """List what should be gone. A killed process's lease of the answers counts for nothing, and goes with the next."""
-    return [*temporaries(folder), *folder.rglob(".replacing-*"), *folder.rglob(".result.*.lease")]
+    return [*temporaries(folder), *folder.rglob(".replacing-*"), *folder.rglob(".result.lease")]
 
 
-def test_a_command_is_killed(trial, points):
+def test_a_command_is_killed(trial, points, monkeypatch):
+    monkeypatch.setattr(lease, "MAX_WAIT_SECONDS", 0.0)  # for a lease that the kill has left empty
     work = COMMANDS[trial.name]
     for call in points(trial.calls):
         restore(trial.old, trial.folder)

@@ -1,6 +1,5 @@
 from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
 
 import cv2
 import numpy as np
@@ -9,7 +8,7 @@ import pytest
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_json
 from crossfade.data.checks import check_optical_flow
-from crossfade.data.estimate_optical_flow import estimate_data_set, missing_bytes, neighbors
+from crossfade.data.estimate_optical_flow import estimate_data_set, neighbors
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.media.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
 from crossfade.media.optical_flow.config import OpticalFlowConfig
@@ -221,15 +220,3 @@ def test_optical_flow_of_shrunk_frames_is_read_in_pixels_of_any_size(manifest, t
 def test_copied_optical_flow_has_no_other_size():
     with pytest.raises(UserError, match="remove the key 'size'"):
         OpticalFlowConfig(estimator="exact", size=SIZE)
-
-
-def test_optical_flow_that_cannot_fit_is_refused_before_any_is_written(manifest, tmp_path, monkeypatch):
-    config, folder, disk = OpticalFlowConfig(), tmp_path / "flow", SimpleNamespace(free=1000)
-    monkeypatch.setattr("shutil.disk_usage", lambda _: disk)
-    with pytest.raises(UserError, match=r"only 1.0 KB are free: .* `size` .* optical_flow.moving"):
-        estimate_data_set(manifest, config, folder)
-    assert not folder.exists()
-    disk.free = missing_bytes(manifest, config, folder)
-    estimate_data_set(manifest, config, folder)
-    assert disk.free == pytest.approx(sum(file.stat().st_size for file in folder.glob("*/*")), rel=0.25)
-    assert missing_bytes(manifest, config, folder) == 0

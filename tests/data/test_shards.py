@@ -7,7 +7,6 @@ import numpy as np
 import pytest
 import torch
 
-from crossfade.core.errors import UserError
 from crossfade.data.dataset import ClipDataset
 from crossfade.data.shards import shards_folder, write_shards
 
@@ -45,9 +44,3 @@ def test_shards_are_written_once_and_missing_ones_are_read_from_the_data_set(dom
     assert not any(new for _, new in write_shards(sharded, sharded.shards))
     shutil.rmtree(sharded.shards / "train")
     assert np.array_equal(sharded.image(sharded.videos[0], 0), plain.image(plain.videos[0], 0))
-
-
-def test_too_small_disk_is_an_error(domain, tmp_path, monkeypatch):
-    monkeypatch.setattr("crossfade.data.shards.BYTES_PER_PIXEL", 1e15)
-    with pytest.raises(UserError, match="free some space"):
-        list(write_shards(domain, tmp_path / "shards"))

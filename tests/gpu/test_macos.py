@@ -12,8 +12,8 @@ from crossfade.core import lease
 from tasks.threads import available_cores
 
 
-def test_commands_and_flows_count_cores_without_cpu_affinity(monkeypatch, tmp_path):
-    monkeypatch.setattr("crossfade.core.cores.CPU_QUOTA", tmp_path / "missing")
+def test_commands_and_flows_count_cores_without_cpu_affinity(monkeypatch):
+    monkeypatch.setattr("joblib.cpu_count", lambda: 7)
     monkeypatch.delattr(os, "sched_getaffinity", raising=False)
     monkeypatch.delenv("CROSSFADE_WORKERS", raising=False)
     monkeypatch.setattr(os, "cpu_count", lambda: 7)

@@ -12,13 +12,13 @@ from pathlib import Path
 from typing import Annotated, Any, Self
 
 import numpy as np
-import yaml
 from pydantic import BaseModel, ConfigDict, Field, field_validator, model_validator
 
 from crossfade.core.errors import UserError, unknown_name
 from crossfade.core.files import expanded, read_json
 from crossfade.core.text import read_text
 from crossfade.core.validation import validated
+from crossfade.core.yaml_files import parse
 from crossfade.data.label_space import (
     IGNORE,
     OWN,
@@ -188,10 +188,7 @@ def read_classes(path: Path) -> ClassList:
     if suffix == ".json":
         raw = read_json(path)
     elif (text := read_text(path)).lstrip().startswith(("{", "[")) or suffix in (".yaml", ".yml"):
-        try:
-            raw = yaml.safe_load(text)  # it also reads lists and dictionaries as Python prints them
-        except yaml.YAMLError as error:
-            raise UserError(f"{path} is not valid YAML: {' '.join(str(error).split())}") from error
+        raw = parse(text, str(path))  # it also reads lists and dictionaries as Python prints them
     else:
         return _build_class_list(from_text(text, str(path)), path)
     if _is_native_format(raw):

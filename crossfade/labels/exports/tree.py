@@ -87,13 +87,13 @@ class Tree:
         return PictureFile(self.where(name), partial(self.read, name), name not in self._members)
 
     def text(self, name: str) -> str:
-        """Read a text file in any of Unicode's encodings."""
+        """Read a text file in UTF-8."""
         return decoded(self.read(name), self.where(name))
 
     def json(self, name: str) -> Any:
         """Read a JSON file; UserError if it is not valid."""
         with understanding(self.where(name), "JSON"):
-            return json.loads(self.text(name))
+            return json.loads(self.read(name))
 
     def matching(self, suffix: str, pattern: bytes) -> list[str]:
         """List the files with a suffix whose first or last bytes contain a regular expression."""

@@ -25,7 +25,7 @@ def test_a_missing_or_empty_file_has_no_entries(tmp_path):
         ("- a", "paths.yaml should hold entries"),
         ("camvid: /data", "paths.yaml: camvid should be a mapping"),
         ("camvid: {rot: /data}", "paths.yaml: unknown key 'camvid.rot'; did you mean 'root'"),
-        ("camvid: {root: a}\ncamvid: {root: b}", "paths.yaml: the key 'camvid' occurs twice, in lines 1 and 2"),
+        ("camvid: {root: a}\ncamvid: {root: b}", 'duplicate key "camvid"'),
         ("footage: {videos: 5}", "paths.yaml: footage.videos should be a path, or a list of paths, not 5"),
         ("camvid: [", "paths.yaml is not valid YAML"),
     ],
