@@ -52,7 +52,7 @@ SYSTEMS = {  # shapes of the checkpoint, label space, method
     "davss": (
         lambda: shortened("davss"),
         "cityscapes19",
-        {"name": "davss", "stage": "correction", "distance": 2},
+        {"name": "davss", "optical_flow_share": 0.0, "distortion_share": 0.0, "distance": 2},
     ),
     "dtern": (dtern, "cityscapes19", {"name": "self_training", **PUBLISHED}),
     "etc": (lambda: key_list("etc_psp18"), "cityscapes19", {"name": "etc"}),

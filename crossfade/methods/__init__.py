@@ -4,7 +4,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from crossfade.core.errors import UserError, unknown_name
-from crossfade.core.migrations.keys import present_options
 from crossfade.core.registry import load_classes
 from crossfade.data.clip import ClipNeeds
 from crossfade.methods.base import Method, MethodConfig, StepOutput
@@ -46,7 +45,7 @@ def method_config(options: Mapping[str, Any]) -> MethodConfig:
     name = str(options.get("name"))
     if name not in METHODS:
         raise unknown_name("method", name, METHODS, extensible=True)
-    return METHODS[name].config_class.model_validate(present_options(options))
+    return METHODS[name].config_class.model_validate(options)
 
 
 def build_method(

@@ -17,8 +17,8 @@ class AdaBNConfig(MethodConfig):
     """Options of `adabn`.
 
     Attributes:
-        batch_norm: Which BatchNorm statistics are used: "target" as in the paper, or "blend" with a share of the
-            source's; the options `student` and `momentum` have no effect here.
+        batch_norm: Which BatchNorm statistics are used: "target" as in the paper, or "blend" for the mean with
+            the source's; the option `student` has no effect here.
     """
 
     name: Literal["adabn"] = "adabn"

@@ -31,9 +31,9 @@ from crossfade.core.validation import Section
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.dataset import Clips
 from crossfade.data.transforms.geometric import Placement
-from crossfade.methods.components.ema_teacher import OfflineConfig, TeacherSource
 from crossfade.models.losses.cross_entropy import balanced_weights
 from crossfade.models.video_network import VideoNetwork
+from crossfade.teachers.config import OfflineConfig, TeacherSource
 
 
 class MethodConfig(Section):
@@ -153,14 +153,13 @@ class Method(ABC):
         self.class_names = tuple(class_names)
         self.num_classes = len(self.class_names)
         self.class_weights: Tensor | None = None
-        self.class_pixels: tuple[int, ...] = ()
+        self.cache: Path | None = None
 
     def set_class_pixels(self, class_pixels: Sequence[int]) -> None:
         """Set the class frequencies before the first step; `class_balance` uses them to upweight rare classes.
 
         `class_pixels` (K,) counts the labeled pixels of each class in the data that the method is supervised with.
         """
-        self.class_pixels = tuple(class_pixels)
         balance = float(getattr(self.config, "class_balance", 0.0))
         if balance > 0:
             self.class_weights = balanced_weights(class_pixels, balance)
@@ -169,8 +168,9 @@ class Method(ABC):
         """Set the separate teacher network that the options name, in eval mode, before the first step."""
         raise ValueError(f"the method '{self.config.name}' has no teacher")
 
-    def share_features(self, folder: Path) -> None:  # noqa: B027
+    def share_features(self, folder: Path) -> None:
         """Name a teacher's cache of a frozen encoder's features, before the first step; most methods need none."""
+        self.cache = folder
 
     def true_weight(self, labels: Tensor) -> Tensor | None:
         """Return the class-balancing weight of each pixel in ground-truth `labels`; None if all weights are equal.
@@ -180,11 +180,6 @@ class Method(ABC):
         if self.class_weights is None:
             return None
         return self.class_weights.to(labels.device)[labels.clamp(max=self.num_classes - 1)]
-
-    def rare_classes(self, below: float) -> Tensor:
-        """Return a (K,) bool mask of the classes whose pixel share is under `below`; none if shares are unknown."""
-        pixels = torch.tensor(self.class_pixels or (1,) * self.num_classes)
-        return pixels < (below if self.class_pixels else 0.0) * pixels.sum()
 
     def to(self, device: torch.device | str) -> Self:
         """Move the network, and every other module and tensor among the method's attributes, in place.

@@ -16,7 +16,6 @@ from collections.abc import Sequence
 from typing import Literal, final
 
 import torch
-from pydantic import NonNegativeFloat
 from torch import Tensor
 
 from crossfade.data.clip import Clip, ClipNeeds
@@ -41,19 +40,11 @@ class DAVSNConfig(AdversarialConfig):
     """Options of `da_vsn`; see also AdversarialConfig. `weight` is the paper's λ_u.
 
     Attributes:
-        spatial: λ_sa, weight of the spatial discriminator relative to the spatio-temporal one.
-        discrepancy: λ_wd, weight of the cosine between the weights of the two discriminators.
-        intra_domain: Whether to use the consistency loss within the target.
-        cross_domain: Whether to use the discriminators across the domains.
         propagate: How the previous prediction reaches the current frame: "warp" samples it backward along the optical
             flow, where that is valid; "splat" pushes it forward to the nearest pixel (published), see `splat`.
     """
 
     name: Literal["da_vsn"] = "da_vsn"
-    spatial: NonNegativeFloat = 1.0
-    discrepancy: NonNegativeFloat = 1.0
-    intra_domain: bool = True
-    cross_domain: bool = True
     propagate: Literal["warp", "splat"] = "warp"
 
 
@@ -66,7 +57,7 @@ class DAVSN(AdversarialMethod):
 
     def __init__(self, config: DAVSNConfig, network: VideoNetwork, class_names: Sequence[str]) -> None:
         p, discriminators = config, None
-        if p.cross_domain and p.weight > 0:
+        if p.weight > 0:
             channels = {f"{what}_{head}": 2 * len(class_names) for what in ("time", "space") for head in HEADS}
             discriminators = Discriminators(channels, p.width, p.discriminator_lr, clip_norm=1.0)
         super().__init__(config, discriminators, network, class_names)
@@ -88,7 +79,7 @@ class DAVSN(AdversarialMethod):
         (source_output, shown), (output, target), terms = self.forwards(source, target)
         before = frame_before(self.network, output, target.frames)
         scalars: dict[str, float | Tensor] = {}
-        if p.intra_domain and p.weight > 0:
+        if p.weight > 0:
             last = target.length - 1
             optical_flow = target.optical_flow[last, last - 1]
             logits = output.now.logits
@@ -146,9 +137,8 @@ class DAVSN(AdversarialMethod):
                 term, losses[f"discriminator_{name}"] = discriminators.losses(
                     name, *(torch.cat(m, 1).softmax(1) for m in maps)
                 )
-                terms[f"cross_domain_{name}"] = share * p.weight * (p.spatial if what == "space" else 1.0) * term
-            if p.discrepancy > 0:
-                gap = weight_discrepancy(discriminators[f"time_{head}"], discriminators[f"space_{head}"])
-                (p.weight * p.discrepancy * gap).backward()
-                losses[f"weight_discrepancy_{head}"] = gap.detach()
+                terms[f"cross_domain_{name}"] = share * p.weight * term
+            gap = weight_discrepancy(discriminators[f"time_{head}"], discriminators[f"space_{head}"])
+            (p.weight * gap).backward()
+            losses[f"weight_discrepancy_{head}"] = gap.detach()
         return terms, losses

@@ -32,13 +32,12 @@ Stage = Literal["optical_flow", "distortion", "correction"]
 class DAVSSConfig(MethodConfig):
     """Options of `davss`. The per-frame network keeps its BatchNorm statistics.
 
+    The training has three stages: the flow network learns the clips' optical flow; the distortion network learns where
+    propagation fails; and the flow and correction networks learn together in the remaining steps.
+
     Attributes:
-        stage: What is trained. "optical_flow": the flow network, supervised by the clips' optical flow; "distortion":
-            the distortion network, which predicts where propagation fails; "correction": the flow and correction
-            networks together, with the distortion network frozen; "both": distortion, then correction; "all": the three
-            stages in turn.
-        optical_flow_share: Share of the steps of "all" for the optical flow network.
-        distortion_share: Share of the steps of "all" and "both" for the distortion network.
+        optical_flow_share: Share of the steps for the flow network, if the module has one.
+        distortion_share: Share of the steps for the distortion network.
         domain: The domain of the clips. The source's labels serve the correction stage; on the target the per-frame
             network's own predictions replace them.
         distance: The largest distance, in frames, from the key frame to the newest frame; the smallest is 2.
@@ -49,7 +48,6 @@ class DAVSSConfig(MethodConfig):
     """
 
     name: Literal["davss"] = "davss"
-    stage: Literal["optical_flow", "distortion", "correction", "both", "all"] = "all"
     optical_flow_share: float = Field(default=0.4, ge=0.0, le=1.0)
     distortion_share: float = Field(default=0.15, ge=0.0, le=1.0)
     domain: Literal["source", "target"] = "target"
@@ -73,24 +71,16 @@ class TrainDAVSS(Method):
         if not isinstance(network.temporal, DAVSS):
             raise UserError("method 'davss' trains the temporal module 'davss': set the recipe's `temporal` to davss")
         self.temporal = network.temporal
-        if config.stage == "optical_flow" and self.temporal.optical_flow is None:
-            raise UserError(
-                "stage 'optical_flow' has nothing to train, because davss with `optical_flow: clip` has no flow "
-                "network: choose stage both"
-            )
-        learns_optical_flow = config.stage in ("optical_flow", "all") and self.temporal.optical_flow is not None
-        labels = config.domain == "source" and config.stage in ("correction", "both", "all")
-        needs = ClipNeeds.of(config.distance, labels, optical_flow=learns_optical_flow or network.uses_optical_flow)
+        self._optical_flow_share = 0.0 if self.temporal.optical_flow is None else config.optical_flow_share
+        reads_optical_flow = self._optical_flow_share > 0 or network.uses_optical_flow
+        needs = ClipNeeds.of(config.distance, config.domain == "source", reads_optical_flow)
         if not network.uses_optical_flow:  # an optical flow network of its own learns from the newest pair alone
             needs = replace(needs, optical_flow=needs.optical_flow[-1:])
         self._needs = replace(needs, requires_optical_flow=bool(needs.optical_flow))
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """Describe the source clips that a step needs, with labels for the correction stage.
-
-        Returns None unless the option `domain` is "source".
-        """
+        """Describe the labeled source clips that a step needs; None unless the option `domain` is "source"."""
         return self._needs if self.config.domain == "source" else None
 
     @property
@@ -100,13 +90,10 @@ class TrainDAVSS(Method):
 
     def stage_at(self, step: int, total: int) -> Stage:
         """Return the training stage that a step belongs to."""
-        p = self.config
-        if p.stage in ("optical_flow", "distortion", "correction"):
-            return p.stage
-        first = p.optical_flow_share * total if p.stage == "all" and self.temporal.optical_flow is not None else 0.0
+        first = self._optical_flow_share * total
         if step < first:
             return "optical_flow"
-        return "distortion" if step < first + p.distortion_share * total else "correction"
+        return "distortion" if step < first + self.config.distortion_share * total else "correction"
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
         """Compute the loss terms of the current stage; the per-frame network stays frozen."""

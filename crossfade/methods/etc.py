@@ -27,7 +27,7 @@ from crossfade.data.transforms.photometric import PhotometricConfig, photometric
 from crossfade.data.transforms.shapes import with_shapes
 from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy, statistics_needs
-from crossfade.methods.components.ema_teacher import TeacherSource, frozen_copy, missing_teacher, update_ema
+from crossfade.methods.components.ema_teacher import frozen_copy, missing_teacher
 from crossfade.methods.components.forward import FrameReading, check_features, needs_of, read_at, supervised_terms
 from crossfade.models.losses.distillation import (
     class_distillation,
@@ -37,7 +37,7 @@ from crossfade.models.losses.distillation import (
 )
 from crossfade.models.losses.temporal_consistency import temporal_loss
 from crossfade.models.video_network import VideoNetwork, VideoOutput
-from crossfade.teachers.config import OfflineConfig
+from crossfade.teachers.config import OfflineConfig, TeacherSource
 
 
 @final
@@ -67,7 +67,7 @@ class DistillingTeacher(TeacherSource):
         offline: Null, or how another model labels the target before the training. The student then learns these masks.
     """
 
-    kind: Literal["frozen", "ema", "recipe", "model"] = "frozen"
+    kind: Literal["frozen", "recipe", "model"] = "frozen"
     offline: OfflineConfig | None = Field(default=None, repr=False)
 
 
@@ -75,9 +75,7 @@ class DistillationConfig(Section):
     """Options of ETC's knowledge distillation, which is off if all its weights are 0 and no teacher is `offline`.
 
     Attributes:
-        teacher: The source model ("frozen"), an EMA of the student ("ema"), or a separate model, which gets the frames
-            without color augmentation.
-        decay: Decay of the EMA teacher.
+        teacher: The source model ("frozen"), or a separate model, which gets the frames without color augmentation.
         classes: Weight of the KL divergence of the class probabilities, summed over the frames.
         pair: Weight of the loss on the pixel affinities between the newest frame and its neighbor.
         own: Weight of the loss on the self-affinities of three frames; the two older frames count 0.4 each.
@@ -87,7 +85,6 @@ class DistillationConfig(Section):
     """
 
     teacher: DistillingTeacher = DistillingTeacher()
-    decay: float = Field(default=0.99, ge=0.0, le=1.0)
     classes: NonNegativeFloat = 0.0
     pair: NonNegativeFloat = 0.0
     own: NonNegativeFloat = 0.0
@@ -254,11 +251,6 @@ class ETC(Method):
                 terms |= taught
             terms |= self._temporal_terms("target", target, shown, known)
         return StepOutput(terms)
-
-    def after_step(self, step: int) -> None:
-        """Update the teacher if it is an EMA of the student."""
-        if self.teacher is not None and self.config.distillation.teacher.kind == "ema":
-            update_ema(self.teacher, self.network, self.config.distillation.decay, buffers=True)
 
     def finish(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
         """Give the network its final encoder and BatchNorm statistics."""

@@ -7,13 +7,12 @@ frames: of the target with a teacher's pseudo-labels, and of the source with its
 import math
 from collections.abc import Iterable, Sequence
 from itertools import islice
-from pathlib import Path
 from typing import ClassVar, Literal, final
 
 import numpy as np
 import torch
 from numpy.typing import NDArray
-from pydantic import Field, NonNegativeFloat, PositiveFloat, PositiveInt, field_validator
+from pydantic import NonNegativeFloat, PositiveFloat, PositiveInt, field_validator
 
 from crossfade.core.device import takes_threads
 from crossfade.core.errors import UserError
@@ -31,6 +30,9 @@ from crossfade.teachers.config import TeacherSource
 
 BATCH = 512
 """Patches of the target in a step, or of the source if there is no teacher."""
+CLASS_POWER = 0.3
+"""The power of the inverse class frequency by which patches are drawn."""
+
 KEPT_PATCHES = 2 * MAX_PATCHES
 USEFUL_STEPS = 50 * KEPT_PATCHES // BATCH
 """The steps of fifty passes over the patches that are kept of a domain, which `--minutes` does not exceed."""
@@ -46,7 +48,6 @@ class FrozenHeadConfig(MethodConfig):
         frames: The largest number of pseudo-labeled frames that are read; the encoder's time is proportional to it.
         source_frames: The same for the source.
         source_weight: Patches of the source in a batch, for each patch of the target.
-        class_power: Power of the inverse class frequency by which patches are drawn; 0: all equally often.
         keep_statistics: Keep the head's BatchNorm statistics, as suits one that was trained on many frames.
     """
 
@@ -57,7 +58,6 @@ class FrozenHeadConfig(MethodConfig):
     frames: PositiveInt = 80
     source_frames: PositiveInt = 24
     source_weight: NonNegativeFloat = 0.5
-    class_power: float = Field(default=0.3, ge=0.0, le=1.0)
     keep_statistics: bool = False
 
     @field_validator("teacher")
@@ -83,8 +83,6 @@ class FrozenHead(Method):
     trains: ClassVar[bool] = False
     single_frames: ClassVar[bool] = True
 
-    cache: Path | None = None  # the features of a teacher, which may have encoded the same frames
-
     def __init__(self, config: MethodConfig, network: VideoNetwork, class_names: Sequence[str]) -> None:
         """Raise a UserError if the network is not a head on a frozen transformer."""
         super().__init__(config, network, class_names)
@@ -106,10 +104,6 @@ class FrozenHead(Method):
         """See Method."""
         return Schedule(self.config.steps, self.config.lr, WARMUP_STEPS)
 
-    def share_features(self, folder: Path) -> None:
-        """See Method."""
-        self.cache = folder
-
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
         """Encode the frames, and keep their patches."""
         config, model = self.config, frozen_vit(self.network.eval())
@@ -123,7 +117,7 @@ class FrozenHead(Method):
         model.normalize.requires_grad_(False)  # its gradient would cost as much as all others, and add nothing
         counts = [share * BATCH for share in shares]
         is_new = not config.keep_statistics
-        self._loss = labeled_loss(self.network.frame, labeled, counts, config.class_power, is_new, precision.bf16)
+        self._loss = labeled_loss(self.network.frame, labeled, counts, CLASS_POWER, is_new, precision.bf16)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
         """Compute the cross-entropy of a sample of the patches."""

@@ -28,9 +28,9 @@ from crossfade.data.transforms.photometric import PhotometricConfig, photometric
 from crossfade.data.transforms.target_style import recolored
 from crossfade.data.transforms.zoomed_crop import zoomed_crops
 from crossfade.methods.base import Method, MethodConfig, StepOutput
-from crossfade.methods.components.ema_teacher import TeacherSource, frozen_copy, update_ema
+from crossfade.methods.components.ema_teacher import frozen_copy, update_ema
 from crossfade.methods.components.forward import enlarged_cross_entropy
-from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
+from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_sampling
 from crossfade.methods.components.mixing import class_mask, pick_classes, present_classes
 from crossfade.methods.components.whole_frames import WholeFrames
 from crossfade.models.batch_norm import batch_norms, copy_statistics
@@ -40,6 +40,7 @@ from crossfade.models.frozen.patches import batch_loss
 from crossfade.models.losses.cross_entropy import cross_entropy
 from crossfade.models.losses.dice import dice_loss
 from crossfade.models.video_network import VideoNetwork
+from crossfade.teachers.config import TeacherSource
 
 AUX_WEIGHT = 0.5
 """The weight of the head's own logits, which a memory of key frames learns from."""
@@ -219,9 +220,7 @@ class MeanTeacher(Method):
 
     def sampling_weights(self, source: Clips) -> np.ndarray | None:
         """See Method."""
-        if self.config.rare_classes is None:
-            return None
-        return rare_class_weights(source.class_counts(), math.prod(source.domain.size), self.config.rare_classes)
+        return rare_class_sampling(source, self.config.rare_classes)
 
     def after_step(self, step: int) -> None:
         """Update the average."""

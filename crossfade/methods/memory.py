@@ -5,7 +5,6 @@ so the training takes seconds.
 """
 
 from collections.abc import Iterable, Sequence
-from pathlib import Path
 from typing import ClassVar, Literal, final
 
 import torch
@@ -75,8 +74,6 @@ class TrainMemory(Method):
 
     trains: ClassVar[bool] = False
 
-    cache: Path | None = None  # the features of a teacher or a head, which may have encoded the same frames
-
     def __init__(self, config: MethodConfig, network: VideoNetwork, class_names: Sequence[str]) -> None:
         """Raise a UserError if the network is not a head on a frozen transformer with a memory."""
         super().__init__(config, network, class_names)
@@ -101,10 +98,6 @@ class TrainMemory(Method):
     def schedule(self) -> Schedule:
         """See Method."""
         return Schedule(self.config.steps, self.config.lr)
-
-    def share_features(self, folder: Path) -> None:
-        """See Method."""
-        self.cache = folder
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
         """Segment both ends of some clips, to learn each from the other; raises NoVideoError for photos."""

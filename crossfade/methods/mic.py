@@ -14,7 +14,7 @@ a crop that contains the rare class. With a multi-frame network, all frames of a
 from collections.abc import Sequence
 from typing import Literal, final
 
-from pydantic import Field, NonNegativeFloat, PositiveInt
+from pydantic import Field, PositiveInt
 
 from crossfade.methods.components.ema_teacher import TeacherConfig
 from crossfade.methods.components.mic_parts import FeatureDistanceConfig, MaskedConfig, MICPartsConfig, RareClassConfig
@@ -34,7 +34,6 @@ class MICConfig(SelfTrainingMethodConfig, WeightingConfig, MICPartsConfig):
 
     Attributes:
         classes: The number of source classes that are pasted, or "half" of those in the frame.
-        mixed_weight: Loss weight of mixed frames.
     """
 
     name: Literal["mic"] = "mic"
@@ -43,7 +42,6 @@ class MICConfig(SelfTrainingMethodConfig, WeightingConfig, MICPartsConfig):
     weighting: Weighting = "batch_share"
     class_balance: float = Field(default=0.0, ge=0.0, le=1.0)
     classes: PositiveInt | Literal["half"] = "half"
-    mixed_weight: NonNegativeFloat = 1.0
     masked: MaskedConfig | None = MaskedConfig()
     feature_distance: FeatureDistanceConfig | None = FeatureDistanceConfig()
     rare_classes: RareClassConfig | None = RareClassConfig()
@@ -63,10 +61,6 @@ class MIC(SelfTrainingMethod):
         """Run the student on source, mixed and masked frames, and return the loss terms."""
         p, target = self.config, batch.target
         _, _, terms = self.source_terms(batch.source)
-        figures: Figures = {}
-        if p.mixed_weight > 0:
-            mixed = self.class_mixed(batch, p.classes)
-            more, shown = self.mixed_terms("mixed", mixed, target.names, p.mix_photometric, p.mixed_weight)
-            terms |= more
-            figures = self.figures(batch, "mixed", {"mixed": shown})
-        return terms | self.masked_terms(target, batch), figures
+        mixed = self.class_mixed(batch, p.classes)
+        more, shown = self.mixed_terms("mixed", mixed, target.names, p.mix_photometric, 1.0)
+        return terms | more | self.masked_terms(target, batch), self.figures(batch, "mixed", {"mixed": shown})

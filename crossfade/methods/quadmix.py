@@ -24,7 +24,7 @@ from typing import Any, Literal, final
 from pydantic import Field, NonNegativeFloat, NonNegativeInt, PositiveInt
 from torch import Tensor
 
-from crossfade.data.clip import Clip, ClipNeeds
+from crossfade.data.clip import Clip
 from crossfade.methods.components.cross_domain_mixing import LongTailBank, MixingConfig, Templates, choose_patches
 from crossfade.methods.components.ema_teacher import TeacherConfig
 from crossfade.methods.components.mic_parts import MICPartsConfig
@@ -92,16 +92,6 @@ class QuadMix(SelfTrainingMethod):
         listed = class_ids(config.tail_classes, self.class_names, "tail_classes")
         self.bank = LongTailBank(self.num_classes, listed, config.tail_min_pixels)
         self.templates: Templates | None = None
-
-    @property
-    def source_needs(self) -> ClipNeeds | None:
-        """Describe the source data that a step needs: single frames with labels."""
-        return ClipNeeds(labels=True)
-
-    @property
-    def target_needs(self) -> ClipNeeds | None:
-        """Describe the target data that a step needs: single frames without labels."""
-        return ClipNeeds()
 
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
         """Run the student on the source and on one or two mixed batches, and return the loss terms."""

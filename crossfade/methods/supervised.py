@@ -1,6 +1,5 @@
 """Supervised training on one domain: the pretraining, the baseline `source_only`, and the upper bound `oracle`."""
 
-import math
 from collections.abc import Iterable, Sequence
 from typing import Any, Literal, Self, final
 
@@ -16,7 +15,7 @@ from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy
 from crossfade.methods.components.ema_teacher import frozen_copy, ramped_decay, update_ema
 from crossfade.methods.components.forward import needs_of, supervised_terms
-from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
+from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_sampling
 from crossfade.models.losses.cross_entropy import Denominator
 from crossfade.models.video_network import VideoNetwork
 
@@ -112,9 +111,7 @@ class Supervised(Method):
 
     def sampling_weights(self, source: Clips) -> np.ndarray | None:
         """Return the probabilities of rare-class sampling, or None if `rare_classes` is off."""
-        if self.config.rare_classes is None:
-            return None
-        return rare_class_weights(source.class_counts(), math.prod(source.domain.size), self.config.rare_classes)
+        return rare_class_sampling(source, self.config.rare_classes)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
         """Compute the cross-entropy of the main and the auxiliary logits."""

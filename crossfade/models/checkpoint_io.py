@@ -265,11 +265,6 @@ def check_finite(weights: Mapping[str, torch.Tensor], consequence: str) -> None:
         )
 
 
-def annotate_model(folder: Path, **notes: Any) -> None:
-    """Add entries to the model.json of a model folder, see `save_model`, or replace them, and rewrite the card."""
-    _write_description(folder, read_description(folder) | {"format": FORMAT} | notes)
-
-
 def _write_description(folder: Path, description: dict[str, Any]) -> None:
     """Write the model card, then model.json."""
     with atomic_path(folder / CARD) as temporary:

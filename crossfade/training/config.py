@@ -7,7 +7,7 @@ from typing import Literal, Self
 from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
 
 from crossfade.core.validation import Section
-from crossfade.training.diagnosis import DeployedModelProbe, PseudoLabelMonitor
+from crossfade.training.diagnosis import PseudoLabelMonitor
 from crossfade.training.optim import OptimizerConfig
 from crossfade.training.save_points import INTERVAL_STEPS
 
@@ -65,7 +65,6 @@ class Runtime:
         workers: the number of data loader processes per domain. With 0, threads read ahead for a GPU.
         compile: whether the per-frame network is compiled with torch.compile.
         monitor: receives the pseudo-labels of every step; its metrics are logged with the losses.
-        probe: periodically receives a copy of the deployable network.
         checkpoint_every: steps between checkpoints. Cheap ones are written more often; costly ones less often, unless
             this is below its default (see `save_points`).
         log_every: steps between entries of the log.
@@ -79,7 +78,6 @@ class Runtime:
     workers: int = 0
     compile: bool = False
     monitor: PseudoLabelMonitor = field(default_factory=PseudoLabelMonitor)
-    probe: DeployedModelProbe = field(default_factory=DeployedModelProbe)
     checkpoint_every: int = INTERVAL_STEPS
     log_every: int = 10
     figure_every: int = 100

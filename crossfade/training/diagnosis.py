@@ -1,16 +1,12 @@
-"""Diagnostics of a running training. The trained weights are bit-identical with and without them.
+"""The diagnosis of a running training. The trained weights are bit-identical with and without it.
 
 `PseudoLabelMonitor` scores the pseudo-labels against the target's ground truth, which shows why a recipe works or fails
 on a labeled target. CROSSFADE_DIAGNOSE=on enables it. It draws no random numbers and only returns metrics to log. In
 distributed training, only the first process logs, and only for its part of each batch.
-
-`DeployedModelProbe` passes a copy of the model, as it would be deployed if the training ended there, to a callback.
 """
 
-import copy
 import math
 from collections import Counter
-from collections.abc import Callable
 from typing import final
 
 import numpy as np
@@ -24,8 +20,7 @@ from crossfade.data.manifest import Frame
 from crossfade.data.transforms.crop import Windows
 from crossfade.data.transforms.geometric import Placement, transform
 from crossfade.evaluation.metrics.pseudo_label_quality import best_of, refinement
-from crossfade.methods.base import Method, PseudoLabelRecord
-from crossfade.models.video_network import VideoNetwork
+from crossfade.methods.base import PseudoLabelRecord
 
 
 @final
@@ -119,31 +114,3 @@ class PseudoLabelMonitor:
 
 def _share(part: float, whole: int) -> float:
     return part / whole if whole else math.nan
-
-
-@final
-class DeployedModelProbe:
-    """Periodically passes a copy of the deployable network to a callback, also after the last step.
-
-    The copy and the saved state of the random generators keep the training unaffected.
-    """
-
-    def __init__(self, every: int = 0, look: Callable[[int, VideoNetwork], object] | None = None) -> None:
-        """Call `look` every `every` steps, with the number of finished steps and the network; 0: never.
-
-        Every process of a training calls it.
-        """
-        self.every, self.look = every, look
-
-    def take(self, done: int, total: int, method: Method, finish: Callable[[Method], object]) -> None:
-        """Pass a copy of the deployable network to the callback if that is due; called after every training step.
-
-        `finish` is applied to a copy of the method first, as it would be after the last step.
-        """
-        if self.look is None or self.every < 1 or (done % self.every and done != total):
-            return
-        device = next(method.network.parameters()).device
-        with torch.random.fork_rng([device] if device.type == "cuda" else []):
-            copied = copy.deepcopy(method)
-            finish(copied)
-            self.look(done, copied.deployed())

@@ -197,8 +197,7 @@ class _Training:
                 points.save_if_due(step + 1, step + 1 == self.total or self.method.finished, self._save)
                 if points.stopping:
                     break
-                self.runtime.probe.take(step + 1, self.total, self.method, self._finish)
-        self._finish(self.method)
+        self._run_once(self.method.finish, number=2)
         return first
 
     def close(self) -> None:
@@ -231,10 +230,6 @@ class _Training:
     @cached_property
     def _fastest_products(self) -> FastestProducts:
         return FastestProducts(self.method.network)  # at the first step, when the network has its weights
-
-    def _finish(self, method: Method) -> None:
-        """Call `finish` of the method, or of the probe's copy of it."""
-        self._run_once(method.finish, number=2)
 
     def _run_once(self, work: Callable[..., None], number: int) -> None:
         """Run a method's `prepare` (number 1) or `finish` (number 2) with its own batches and random seed.

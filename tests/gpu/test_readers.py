@@ -16,7 +16,6 @@ from crossfade.core.errors import UserError
 from crossfade.data.dataset import ClipDataset
 from crossfade.data.sampler import BatchReader, StepSampler, batches
 from crossfade.training.config import Runtime, TrainingConfig
-from crossfade.training.diagnosis import DeployedModelProbe
 from crossfade.training.domain_batches import DomainBatches
 from crossfade.training.trainer import Trainer
 
@@ -72,7 +71,6 @@ def test_an_error_of_the_reading_thread_is_raised_to_the_caller(monkeypatch):
 
 @pytest.mark.slow
 def test_one_set_of_workers_serves_all_phases_of_a_training_in_the_right_order(monkeypatch):
-    """The probe reads batches for `finish` in the middle of the training."""
     others = {child.pid for child in multiprocessing.active_children()}
 
     def train(workers):
@@ -87,11 +85,11 @@ def test_one_set_of_workers_serves_all_phases_of_a_training_in_the_right_order(m
             for phase in ("prepare", "finish"):
                 patch.setattr(type(method), phase, lambda _, source, __: note(*names(source, 2)))
             patch.setattr(type(method), "step", lambda *a, **k: (note(a[3].names), step(*a, **k))[1])
-            runtime = Runtime(device="cpu", workers=workers, probe=DeployedModelProbe(2, lambda *_: None))
+            runtime = Runtime(device="cpu", workers=workers)
             Trainer(TrainingConfig(steps=4, batch=2), runtime).fit(method, ToyPair())
         return read, processes - others
 
     (expected, none), (read, processes) = train(0), train(1)
-    assert (len(none), len(processes), len(read)) == (0, 1, 12)
+    assert (len(none), len(processes), len(read)) == (0, 1, 8)
     assert read == expected
     assert {child.pid for child in multiprocessing.active_children()} <= others

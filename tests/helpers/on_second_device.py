@@ -66,7 +66,7 @@ def recipes():
         method = check_params(experiment_text(experiment)).recipes["dinov2_stcl"].method
         cases[f"dinov2_stcl ({experiment})"] = module, method, {"crop": (32, 64), "balanced_crop": True}
     stcl = {
-        "labels": {"over_optical_flow": "agreement_or_rare", "class_decay": 0.9, "mirror": 1.0},
+        "labels": {"over_optical_flow": "agreement", "mirror": 1.0},
         "alignment": {"kind": "prototype", "centroid_weights": "entropy"},
         "guards": {"collapse": {}},
         "target_style": {},

@@ -16,7 +16,7 @@ from crossfade.core.files import write_png
 from crossfade.data.label_space import load_label_space
 from crossfade.inference.steady import SteadyStream
 from crossfade.media.video.writer import VideoWriter
-from crossfade.models.checkpoint_io import Model, annotate_model, read_description, save_model
+from crossfade.models.checkpoint_io import Model, read_description, save_model
 from crossfade.models.shipped import shipped_models
 from crossfade.models.third_party import SETTINGS, save_own_model
 from crossfade.pipeline.named_models import model_folder
@@ -135,6 +135,11 @@ def folder(tmp_path):
     torch.nn.init.normal_(model.network.frame.classifier.weight, std=20)
     save_model(tmp_path / "model", model.network, model.config, load_label_space(model.label_space), SIZE)
     return tmp_path / "model"
+
+
+def annotate_model(folder, **notes):
+    model = cf.load_model(folder)
+    save_model(folder, model.network, model.config, load_label_space(model.label_space), model.size, **notes)
 
 
 def test_a_model_folder_records_it_and_the_switch_overrides_it(folder):

@@ -91,11 +91,11 @@ def test_followed_statistics_converge_between_inputs_and_anchor(passes):
 
 
 @pytest.mark.parametrize("name", ["adabn", "advent", "da_vsn", "etc", "self_training", "stcl", "tps"])
-def test_blended_statistics_contain_the_given_share_of_the_source(name):
-    def final(share):
+def test_blended_statistics_are_the_mean_of_both_domains(name):
+    def final(statistics):
         torch.manual_seed(0)
         net = toy_video()
-        method = build_method(name, net, CLASSES, batch_norm={"statistics": "blend", "source_share": share})
+        method = build_method(name, net, CLASSES, batch_norm={"statistics": statistics})
         source = (toy_clip(ClipNeeds.of(1, labels=True), seed=s) for s in range(1000, 1200))
         target = [toy_clip(method.target_needs, seed=s) for s in range(60)]
         method.prepare(source, iter(target))
@@ -103,13 +103,10 @@ def test_blended_statistics_contain_the_given_share_of_the_source(name):
         method.finish(source, iter(target))
         return started, statistics_of(method.deployed().frame)[0][0]
 
-    (none, none_end), (some, some_end), (most, most_end) = (final(share) for share in (0.0, 0.5, 0.9))
+    (none, none_end), (some, some_end) = final("target"), final("blend")
     origin = torch.zeros_like(none)  # of the untrained network
     torch.testing.assert_close(some, (none + origin) / 2)
-    torch.testing.assert_close(most, 0.1 * none)
     if name != "adabn":
-        end = [10 * (most_end - none_end) / 9, 2 * (some_end - none_end)]
-        torch.testing.assert_close(end[0], end[1], rtol=1e-3, atol=1e-4)
         assert not torch.equal(some_end, none_end)
 
 
@@ -187,8 +184,6 @@ def test_supervised_and_adabn_accept_only_the_statistics_that_they_can_have():
         student("supervised", statistics="target")
     with pytest.raises(ValueError, match="set statistics to target or blend"):
         student("adabn", statistics="moving")
-    with pytest.raises(ValueError, match="source_share has no effect with statistics: target"):
-        student("adabn", source_share=0.3)
 
 
 def test_a_section_in_part_keeps_the_methods_own_defaults():

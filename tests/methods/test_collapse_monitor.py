@@ -10,10 +10,15 @@ from helpers.toy_network import CLASSES, decide, toy_clip, toy_video
 from crossfade.data.clip import ClipNeeds
 from crossfade.methods import build_method
 from crossfade.methods.components import collapse_monitor
-from crossfade.methods.components.collapse_monitor import CollapseConfig, CollapseMonitor
+from crossfade.methods.components.collapse_monitor import CollapseMonitor
 
 SELF_TRAINING = ["self_training", "stcl", "tps", "pixmatch", "mic", "quadmix"]
-WATCHED = {"collapse": {"every": 2, "min_share": 0.05}}
+WATCHED = {"collapse": {}}
+
+
+@pytest.fixture(autouse=True)
+def frequent_checks(monkeypatch):
+    monkeypatch.setattr(collapse_monitor, "EVERY", 2)
 
 
 def build(name="self_training", temporal="none", **options):
@@ -61,15 +66,15 @@ def test_reference_is_the_share_of_predicted_pixels_in_all_processes(monkeypatch
     here = torch.bincount(torch.cat([teacher.frame(c.now).logits.argmax(1) for c in clips]).flatten(), minlength=5)
     there = torch.tensor([0, 0, 0, 0, 500])
     monkeypatch.setattr(collapse_monitor, "summed_over_processes", lambda counts: counts + there)
-    watched = CollapseMonitor(CollapseConfig(), CLASSES)
+    watched = CollapseMonitor(CLASSES)
     watched.start(student, teacher, iter(clips))
     torch.testing.assert_close(watched.reference, (here + there) / (here.sum() + 500))
     assert len(here.nonzero()) > 1
 
 
-def monitor(action="stop"):
+def monitor():
     student, teacher = toy_video("none"), toy_video("none").eval()
-    watched = CollapseMonitor(CollapseConfig(every=2, min_share=0.1, drop=0.1, action=action), CLASSES)
+    watched = CollapseMonitor(CLASSES)
     watched.start(student, teacher, [toy_clip(ClipNeeds())])
     watched.reference = torch.tensor([0.5, 0.3, 0.2, 0.0, 0.0])
     return watched, student, teacher
@@ -89,9 +94,8 @@ def perturb(*networks):
             network.frame.classifier.bias.add_(1.0)
 
 
-@pytest.mark.parametrize("action", ["stop", "continue"])
-def test_collapse_restores_the_weights_of_the_last_good_check(action, caplog):
-    watched, student, teacher = monitor(action)
+def test_collapse_restores_the_weights_of_the_last_good_check(caplog):
+    watched, student, teacher = monitor()
     perturb(student, teacher)
     good = copy.deepcopy(student.state_dict())
     for step in (0, 1):
@@ -105,13 +109,12 @@ def test_collapse_restores_the_weights_of_the_last_good_check(action, caplog):
     assert "pole fell below 0.1" in caplog.text
     for name, value in student.state_dict().items():
         assert torch.equal(value, good[name])
-    assert watched.stopped == (action == "stop")
+    assert watched.stopped
     assert watched.lowest == pytest.approx(0.01 / 0.2)
-    if action == "stop":
-        assert watched.rule == "step 2, before a class collapsed"
-        perturb(student)
-        watched.after_step(4, student, teacher)  # whatever the trainer still does
-        assert torch.equal(student.frame.classifier.bias, good["frame.classifier.bias"])
+    assert watched.rule == "step 2, before a class collapsed"
+    perturb(student)
+    watched.after_step(4, student, teacher)  # whatever the trainer still does
+    assert torch.equal(student.frame.classifier.bias, good["frame.classifier.bias"])
 
 
 def test_checks_happen_at_intervals_and_watch_frequent_classes_alone():
@@ -151,16 +154,16 @@ def test_resume_is_bit_identical(name):
 
 
 def test_stopped_run_deploys_the_last_good_weights():
-    method = prepared(build(guards={"collapse": {"every": 1, "min_share": 0.01}}))
+    method = prepared(build(guards=WATCHED))
     start = copy.deepcopy(method.deployed().state_dict())
     assert not method.finished
     method.monitor.reference = torch.tensor([0.2] * 5)  # five classes, of which training shows fewer
     method.monitor.observe(labels_of(1.0, 0.0, 0.0, 0.0, 0.0))
-    method.after_step(0)
+    method.after_step(1)
     assert method.finished
     assert method.rule == "step 0, before a class collapsed, teacher"
     assert all(torch.equal(value, start[name]) for name, value in method.deployed().state_dict().items())
-    resumed = build(guards={"collapse": {"every": 1}})
+    resumed = build(guards=WATCHED)
     resumed.load_state_dict(method.state_dict())
     assert resumed.finished
 

@@ -40,8 +40,6 @@ def test_terms_follow_the_options(temporal):
     within = {"intra_domain", "intra_domain_aux"}
     source = {"source", "source_aux"}
     assert set(one_step(build(temporal)).terms) == source | within | every
-    assert set(one_step(build(temporal, cross_domain=False)).terms) == source | within
-    assert set(one_step(build(temporal, intra_domain=False)).terms) == source | every
     assert set(one_step(build(temporal, weight=0.0)).terms) == source
     assert build(temporal).target_needs.offsets == (-1, 0)
 
@@ -78,7 +76,7 @@ def test_consistency_is_of_the_frames_own_logits():
 def test_regularization_within_the_target_has_the_published_value():
     """Mean of |q_t - q_{t-1}| where the frame before is the more certain one; nothing moves, and q_t is not fused."""
     plain = {"target_geometric": NO_GEOMETRIC.model_dump(), "batch_norm": {"student": "fixed"}}
-    method = build(weight=1.0, cross_domain=False, propagate="splat", **plain)
+    method = build(weight=1.0, propagate="splat", **plain)
     torch.nn.init.normal_(method.network.temporal.sf_layer.weight)
     source, target = toy_clip(method.source_needs), toy_clip(method.target_needs, seed=1)
     target.optical_flow[1, 0].flow.zero_()
@@ -108,12 +106,12 @@ def test_network_and_discriminators_have_separate_gradients():
 
 def test_discrepancy_reduces_the_similarity_of_the_discriminators():
     def gap(weight):
-        method = build(weight=1e-2, discrepancy=weight, discriminator_lr=1e-2)
+        method = build(weight=weight, discriminator_lr=1e-2)
         method.discriminators.clip_norm = 0.0
         method.discriminators["space_main"].load_state_dict(method.discriminators["time_main"].state_dict())
         for _ in range(5):
             output = one_step(method)
             method.after_step(0)
-        return float(output.scalars.get("weight_discrepancy_main", torch.tensor(9.0)))
+        return float(output.scalars["weight_discrepancy_main"])
 
-    assert gap(100.0) < gap(1e-6) - 0.05
+    assert gap(1.0) < gap(1e-8) - 0.05

@@ -7,7 +7,6 @@ import torch
 from helpers.toy_network import CLASSES, TOY, ToyFrame, toy_clip
 from helpers.unchanged import NO_GEOMETRIC
 
-from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods import build_method
@@ -15,6 +14,10 @@ from crossfade.models.temporal.davss import DAVSS, DAVSSModuleConfig
 from crossfade.models.video_network import VideoNetwork
 
 pytestmark = pytest.mark.slow
+
+OPTICAL_FLOW = {"optical_flow_share": 1.0}
+DISTORTION = {"optical_flow_share": 0.0, "distortion_share": 1.0}
+CORRECTION = {"optical_flow_share": 0.0, "distortion_share": 0.0}
 
 
 def build(raw=None, **arguments):
@@ -45,18 +48,17 @@ def changed(before, after):
 
 
 @pytest.mark.parametrize(
-    ("stage", "trained"),
+    ("shares", "trained"),
     [
-        ("optical_flow", {"optical_flow"}),
-        ("distortion", {"distortion"}),
-        ("correction", {"optical_flow", "correction"}),
-        ("both", {"optical_flow", "correction", "distortion"}),
-        ("all", {"optical_flow", "correction", "distortion"}),
+        (OPTICAL_FLOW, {"optical_flow"}),
+        (DISTORTION, {"distortion"}),
+        (CORRECTION, {"optical_flow", "correction"}),
+        ({}, {"optical_flow", "correction", "distortion"}),
     ],
 )
-def test_each_stage_trains_its_own_networks(stage, trained):
+def test_each_stage_trains_its_own_networks(shares, trained):
     """Weights and batch-norm statistics of all others, those of the per-frame network too, stay bit-identical."""
-    method = build({"stage": stage})
+    method = build(shares)
     before = copy.deepcopy(method.network.state_dict())
     train(method, 8)
     after = method.network.state_dict()
@@ -78,23 +80,22 @@ def test_supervised_does_not_change_the_key_frame_network(interval):
 
 
 def test_stages_follow_their_shares_of_the_steps():
-    method = build({"stage": "all", "optical_flow_share": 0.5, "distortion_share": 0.25})
+    method = build({"optical_flow_share": 0.5, "distortion_share": 0.25})
     assert [method.stage_at(k, 8) for k in (0, 3, 4, 5, 6, 7)] == [
         *["optical_flow"] * 2,
         *["distortion"] * 2,
         *["correction"] * 2,
     ]
-    method = build({"stage": "both", "distortion_share": 0.25})
+    method = build({"optical_flow_share": 0.0, "distortion_share": 0.25})
     assert [method.stage_at(k, 8) for k in (0, 1, 2, 7)] == ["distortion", "distortion", "correction", "correction"]
-    clipped = build({"stage": "all"}, optical_flow="clip")
+    clipped = build({}, optical_flow="clip")
     assert clipped.stage_at(0, 10) == "distortion"
 
 
 def test_labels_are_read_on_the_source_alone():
     assert build().source_needs is None
     assert not build().target_needs.labels
-    assert not build({"domain": "source", "stage": "distortion"}).source_needs.labels
-    method = build({"domain": "source", "stage": "correction", "geometric": {"flip": 0.0, "scale": [1.0, 1.0]}})
+    method = build({"domain": "source", **CORRECTION, "geometric": {"flip": 0.0, "scale": [1.0, 1.0]}})
     assert method.target_needs is None
     source = toy_clip(method.source_needs)
     other = Clip(source.frames, (source.labels + 1) % 5, source.optical_flow, source.names)
@@ -107,7 +108,7 @@ def test_labels_are_read_on_the_source_alone():
 
 def test_correction_gradients_reach_the_optical_flow_through_the_distortion():
     """The distortion network is fixed, but not detached, as published."""
-    method = build({"stage": "correction"})
+    method = build(CORRECTION)
     torch.manual_seed(1)
     for parameter in method.temporal.distortion.parameters():
         torch.nn.init.normal_(parameter)
@@ -119,7 +120,7 @@ def test_correction_gradients_reach_the_optical_flow_through_the_distortion():
 def test_light_weight_adds_a_loss_on_every_pixel():
     gradients = []
     for weight in (0.0, 2.0):
-        method = build({"stage": "correction", "light_weight": weight})
+        method = build({**CORRECTION, "light_weight": weight})
         torch.manual_seed(0)
         terms = method.step(0, 1, *clips(method, 0)).terms
         assert ("light" in terms) == (weight > 0)
@@ -142,14 +143,14 @@ def panning(method, shift=4, size=(64, 64), seed=0):
 
 
 def test_the_optical_flow_network_learns_optical_flow():
-    method = build({"stage": "optical_flow", "geometric": NO_GEOMETRIC.model_dump()})
+    method = build({**OPTICAL_FLOW, "geometric": NO_GEOMETRIC.model_dump()})
     values = [v["optical_flow"] for v in train(method, 30, panning(method), lr=2e-3)]
     assert values[0] > 3
     assert values[-1] < values[0] / 2
 
 
 def test_the_corrected_frame_comes_closer_to_the_heavy_network():
-    method = build({"stage": "both", "geometric": NO_GEOMETRIC.model_dump(), "distortion_share": 0.3})
+    method = build({"optical_flow_share": 0.0, "geometric": NO_GEOMETRIC.model_dump(), "distortion_share": 0.3})
     values = train(method, 50, panning(method), lr=5e-3)
     semantic = [v["semantic"] for v in values if "semantic" in v]
     distortion = [v["distortion"] for v in values if "distortion" in v]
@@ -157,22 +158,23 @@ def test_the_corrected_frame_comes_closer_to_the_heavy_network():
     assert sum(semantic[-5:]) < 0.8 * sum(semantic[:5])
 
 
-def test_optical_flow_stage_without_its_network_is_an_error():
-    with pytest.raises(UserError, match="choose stage both"):
-        build({"stage": "optical_flow"}, optical_flow="clip")
-    train(build(optical_flow="clip"), 3)
+def test_a_module_without_a_flow_network_trains_the_other_stages():
+    assert [*map(set, train(build(optical_flow="clip"), 2))] == [{"distortion"}, {"semantic", "correction"}]
 
 
 def test_only_optical_flow_that_is_used_is_read():
-    assert build({"stage": "all"}).target_needs.optical_flow == (
+    assert build({}).target_needs.optical_flow == ((4, 3),)  # the newest step, for its own optical flow network
+    assert build({"optical_flow_share": 0.0}).target_needs.optical_flow == ()
+    assert build({"optical_flow_share": 0.0}, optical_flow="clip").target_needs.optical_flow == (
+        (1, 0),
+        (2, 1),
+        (3, 2),
         (4, 3),
-    )  # the newest step, for its own optical flow network
-    assert build({"stage": "both"}).target_needs.optical_flow == ()
-    assert build({"stage": "both"}, optical_flow="clip").target_needs.optical_flow == ((1, 0), (2, 1), (3, 2), (4, 3))
+    )
 
 
 def test_the_frame_in_between_is_between_key_frame_and_newest(monkeypatch):
-    method, run_at = build({"stage": "distortion", "distance": 4}), set()
+    method, run_at = build({**DISTORTION, "distance": 4}), set()
     clip = next(clip for clip in clips(method, 0) if clip is not None)
     clip.frames[:] = torch.arange(clip.length)[None, :, None, None, None]
 

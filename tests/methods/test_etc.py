@@ -67,17 +67,16 @@ def test_distillation_from_an_identical_teacher_is_zero():
     assert all(float(terms[f"target_{name}"].detach()) > 1e-6 for name in ALL)
 
 
-@pytest.mark.parametrize("teacher", ["frozen", "ema"])
-def test_only_an_ema_teacher_moves_and_both_resume(teacher):
-    method = build(distillation={"teacher": teacher, "decay": 0.5, **ALL})
+def test_the_teacher_stays_the_source_model_and_resumes():
+    method = build(distillation=ALL)
     before = copy.deepcopy(method.teacher.state_dict())
     with torch.no_grad():
         method.network.frame.classifier.bias.add_(1.0)
     method.after_step(0)
     moved = method.teacher.state_dict()["frame.classifier.bias"] - before["frame.classifier.bias"]
     assert method.teacher.past == 0
-    torch.testing.assert_close(moved, torch.full((5,), 0.5 if teacher == "ema" else 0.0))
-    again = build(distillation={"teacher": teacher, **ALL})
+    torch.testing.assert_close(moved, torch.zeros(5))
+    again = build(distillation=ALL)
     again.load_state_dict(copy.deepcopy(method.state_dict()))
     again.network.load_state_dict(method.network.state_dict())
     for name, value in step(method, 3).items():

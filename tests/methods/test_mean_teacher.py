@@ -17,7 +17,6 @@ from crossfade.models.frame.base import FrameOutput
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.config.presets import preset
 from crossfade.training.config import Runtime, TrainingConfig
-from crossfade.training.diagnosis import DeployedModelProbe
 from crossfade.training.domains import Domains, dataset_for
 from crossfade.training.optim import build_optimizer
 from crossfade.training.trainer import Trainer
@@ -100,13 +99,6 @@ def test_the_features_of_an_encoder_that_has_learned_stay_out_of_a_shared_folder
     monkeypatch.setenv("CROSSFADE_FEATURES", str(tmp_path))
     assert "patches" in built(teacher=TEACHER, whole_frames=0.4).step(6, 10, clip(), clip(1)).terms
     assert [*tmp_path.iterdir()] == []
-
-
-def test_a_probe_can_copy_the_method_in_its_last_steps():
-    method, seen = built(teacher=TEACHER, whole_frames=0.4), []
-    method.step(6, 10, clip(), clip(1))
-    DeployedModelProbe(1, lambda done, network: seen.append(module_hash(network))).take(7, 10, method, lambda _: None)
-    assert seen == [module_hash(method.deployed())]
 
 
 def dice_of(monkeypatch, margins, columns):

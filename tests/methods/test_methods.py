@@ -164,7 +164,7 @@ def test_unknown_method_and_option_are_errors():
         build("self_training", threshhold=0.5)
 
 
-ALL_TERMS = {"stcl": {"self_training": 1.0, "labels": {"over_optical_flow": "max_confidence"}}}
+ALL_TERMS = {"stcl": {"self_training": 1.0, "labels": {"over_optical_flow": "warped"}}}
 
 
 @pytest.mark.parametrize("name", TRAINED)

@@ -19,6 +19,7 @@ from crossfade.methods.components.mic_parts import (
     hide,
     rare_class_weights,
 )
+from crossfade.methods.components.pseudo_labels import confidence_weight
 
 PLAIN = {
     "source_geometric": NO_GEOMETRIC.model_dump(),
@@ -43,7 +44,6 @@ def test_every_part_can_be_switched_off():
     assert names(one_step()) == names(one_step("fusion")) == every
     assert names(one_step(masked=None)) == every - {"masked"}
     assert names(one_step(feature_distance=None)) == every - {"feature_distance"}
-    assert names(one_step(mixed_weight=0.0)) == every - {"mixed"}
     method = build_method("mic", toy_video("none"), CLASSES, rare_classes=None)
     assert method.sampling_weights(None) is None
 
@@ -68,7 +68,7 @@ def test_pseudo_labels_weigh_the_share_of_confident_pixels_of_the_batch(name):
     """Published: the share above 0.968, one number for all frames."""
     method = build_method(name, toy_video("none"), CLASSES)
     confidence = torch.tensor([[[0.97, 0.99], [0.98, 0.96]], [[0.5, 0.967], [0.969, 0.1]]])
-    weight, _ = method.weighting.weigh(torch.zeros(2, 2, 2).long(), confidence)
+    weight, _ = confidence_weight(confidence, method.weighting.threshold, method.weighting.weighting)
     assert weight.flatten().tolist() == [4 / 8] * 8
 
 

@@ -1,4 +1,4 @@
-"""Pseudo labels over optical flow: combinations, running thresholds, rare classes, and their upper bound."""
+"""Pseudo labels over optical flow: combinations, weights, and their upper bound."""
 
 import ast
 import copy
@@ -12,25 +12,17 @@ from helpers.toy_network import CLASSES, toy_clip, toy_video
 from crossfade.data.clip import ClipNeeds
 from crossfade.evaluation.metrics.pseudo_label_quality import best_of, only_true, refinement
 from crossfade.media.optical_flow.field import OpticalFlow
-from crossfade.methods import METHODS, build_method
+from crossfade.methods import build_method
 from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy
 from crossfade.methods.components.forward import run_frames
 from crossfade.methods.components.pseudo_labels import (
-    ConfidenceWeighting,
     LabelConfig,
-    WeightingConfig,
     combine_over_optical_flow,
     confidence_weight,
     pseudo_labels,
-    running_thresholds,
 )
 
 ROOT = Path(__file__).resolve().parents[2]
-
-
-def probabilities(*pixels):
-    """(1, 3, 1, n) out of one triple a pixel."""
-    return torch.tensor(pixels).T[None, :, None]
 
 
 @pytest.mark.parametrize(
@@ -46,67 +38,6 @@ def test_warped_labels_are_ignored_where_optical_flow_is_not_valid(fill, mirror_
     p = LabelConfig(over_optical_flow="warped", fill=fill, mirror=1.0, mirror_warp=mirror_warp)
     ignored = (pseudo_labels(network, clip, p, 1).labels[:, 0] == 255).all(1).all(0)
     assert ignored.nonzero().flatten().tolist() == unknown
-
-
-OWN = probabilities((0.9, 0.1, 0.0), (0.6, 0.4, 0.0), (0.1, 0.7, 0.2), (0.1, 0.2, 0.7))
-WARPED = probabilities((0.1, 0.9, 0.0), (0.2, 0.8, 0.0), (0.1, 0.8, 0.1), (0.8, 0.1, 0.1))
-VALID = torch.ones(1, 1, 1, 4, dtype=torch.bool)
-
-
-def test_agreement_exempts_confident_pixels_or_rare_classes():
-    def combined(how, valid=VALID, **options):
-        label, confidence = combine_over_optical_flow(OWN, WARPED, valid, how, **options)
-        assert torch.equal(confidence > 0, label != 255)
-        return label.flatten().tolist()
-
-    assert combined("agreement") == [255, 255, 1, 255]
-    assert combined("agreement_or_sure", thresholds=torch.tensor([0.8, 0.8, 0.6])) == [0, 255, 1, 2]
-    rare = torch.tensor([False, True, True])
-    assert combined("agreement_or_rare", rare=rare) == [255, 255, 1, 2]
-    assert combined("agreement_or_rare", valid=~VALID, rare=~rare) == [0, 0, 1, 2]
-
-
-def test_running_thresholds_follow_their_class_up_to_the_ceiling():
-    start = torch.tensor([0.9, 0.9, 0.9])
-    labels = torch.tensor([[[0, 0, 1, 255]]])
-    confidence = torch.tensor([[[1.0, 0.98, 0.4, 0.0]]])
-    moved = running_thresholds(start, labels, confidence, ceiling=0.9, decay=0.5)
-    torch.testing.assert_close(moved, torch.tensor([0.9, 0.65, 0.9]))
-
-
-def weighting(**options):
-    return ConfidenceWeighting(WeightingConfig(weighting="threshold", **options), 5)
-
-
-def test_running_threshold_lets_a_hard_class_count():
-    labels, confidence = torch.zeros(1, 2, 4, dtype=torch.long), torch.full((1, 2, 4), 0.95)
-    labels[..., 2:], confidence[..., 2:] = 2, torch.tensor([0.5, 0.7])
-    fixed, running = weighting(), weighting(class_decay=0.5)
-    assert float(fixed.weigh(labels, confidence)[1]) == 0.5
-    first = float(running.weigh(labels, confidence)[1])
-    for _ in range(20):
-        weight, sure = running.weigh(labels, confidence)
-    assert first == 0.5
-    assert float(sure) == 0.75
-    assert weight[0, 0].tolist() == [1, 1, 0, 1]
-    again = weighting(class_decay=0.5)
-    again.load_state_dict(running.state_dict())
-    assert torch.equal(again.thresholds, running.thresholds)
-    assert torch.equal(fixed.thresholds, torch.full((5,), 0.9))
-
-
-@pytest.mark.parametrize("name", [name for name in METHODS if name in ("tps", "pixmatch", "stcl")])
-def test_rare_classes_follow_from_the_source_labels(name):
-    raw = {"labels": {"labeler": "ema", "over_optical_flow": "agreement_or_rare", "mirror": 0.0}}
-    method = build_method(name, toy_video(), CLASSES, **raw)
-    assert not method.rare_classes(0.1).any()
-    method.set_class_pixels([60, 23, 16, 1, 0])
-    assert method.rare_classes(0.1).tolist() == [False, False, False, True, True]
-    target = toy_clip(method.target_needs)
-    label = method.labels_by(method.network.eval(), target, 1).labels
-    plain = build_method(name, toy_video(), CLASSES, **{"labels": {**raw["labels"], "over_optical_flow": "now"}})
-    own = plain.labels_by(method.network, target, 1).labels
-    assert torch.equal(label[(own == 3) | (own == 4)], own[(own == 3) | (own == 4)])
 
 
 def images(network):
@@ -169,7 +100,7 @@ def test_refinement_scores_against_true_labels():
 
 
 def test_both_predictions_of_a_combined_label_are_returned():
-    raw = {"labels": {"labeler": "self", "over_optical_flow": "max_confidence", "mirror": 0.0}}
+    raw = {"labels": {"labeler": "self", "over_optical_flow": "warped", "mirror": 0.0}}
     network = toy_video()
     for name, value in network.named_parameters():
         if name.endswith("weight") and value.dim() == 4:
@@ -214,7 +145,6 @@ def test_combinations_over_optical_flow():
     assert labels("warped") == [0, 2, 2, 1]
     assert labels("warped", None) == [0, 2, 255, 1]
     assert labels("agreement") == [0, 255, 2, 255]
-    assert labels("max_confidence") == [0, 2, 2, 1]
     assert combine_over_optical_flow(own, warped, valid, "agreement")[1].flatten().tolist()[1] == 0.0
 
 

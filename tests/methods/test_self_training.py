@@ -6,8 +6,7 @@ from helpers.toy_network import CLASSES, toy_clip, toy_video
 
 from crossfade.data.transforms.geometric import transform
 from crossfade.methods import build_method
-from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy
-from crossfade.methods.components.ema_teacher import EMATeacher, TeacherConfig
+from crossfade.methods.components.ema_teacher import TeacherConfig
 
 FIXED = {"batch_norm": {"statistics": "source", "student": "fixed"}, "source_weight": 0.0}
 
@@ -77,39 +76,3 @@ def test_ramp_follows_the_student_closely_at_first():
     assert [config.decay_at(step) for step in (0, 1, 8)] == pytest.approx([1 / 2, 2 / 3, 9 / 10])
     assert config.decay_at(10_000) == 0.99
     assert TeacherConfig(decay=0.99).decay_at(0) == 0.99
-
-
-def teacher(flip, temporal="none"):
-    network = toy_video(temporal).eval()
-    return EMATeacher(TeacherConfig(flip=flip), BatchNormPolicy(BatchNormConfig(statistics="source"), network), network)
-
-
-@pytest.mark.parametrize("temporal", ["none", "fusion"])
-def test_flip_averages_over_the_mirror_image(temporal):
-    torch.manual_seed(0)
-    clip = toy_clip(build(temporal).target_needs)
-    torch.manual_seed(0)
-    plain, averaging = teacher(False, temporal), teacher(True, temporal)
-    averaging.network.load_state_dict(plain.network.state_dict())
-    mirrored = {pair: flow.flipped() for pair, flow in clip.optical_flow.items()}
-    first = plain.predict(clip.frames, clip.optical_flow)
-    second = plain.predict(clip.frames.flip(-1), mirrored).flip(-1)
-    averaged = averaging.predict(clip.frames, clip.optical_flow)
-    torch.testing.assert_close(averaged, (first + second) / 2)
-    again = averaging.predict(clip.frames.flip(-1), mirrored)
-    torch.testing.assert_close(again.flip(-1), averaged)
-
-
-def test_flip_is_an_error_where_the_labeler_mirrors_at_random():
-    with pytest.raises(ValueError, match=r"remove `teacher\.flip`"):
-        build_method("tps", toy_video(), CLASSES, teacher={"flip": True})
-
-
-def test_class_thresholds_are_learned_and_restored():
-    method = build(class_decay=0.5, weighting="threshold")
-    one_step(method)
-    moved = method.weighting.thresholds
-    assert (moved < 0.9).any()
-    other = build(class_decay=0.5, weighting="threshold")
-    other.load_state_dict(method.state_dict())
-    assert torch.equal(other.weighting.thresholds, moved)

@@ -7,13 +7,11 @@ from helpers.shallow import shorten_encoders, shorten_resnet
 from safetensors.torch import save_file
 
 from crossfade.core.errors import UserError
-from crossfade.models.checkpoint_io import load_model
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.models.frame import FRAME_MODELS, FrameModelConfig, build_frame_model, deeplab_v2
 from crossfade.models.frame.deeplab_v2 import DeepLabV2, DeepLabV2Config
 from crossfade.models.frame.encoder_weights import PACKAGED, packaged_weights
 from crossfade.models.frame.third_party import LOADED
-from crossfade.models.shipped import model_path
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.temporal.score_fusion import ScoreFusion, ScoreFusionConfig
 
@@ -188,15 +186,14 @@ def test_packaged_weights_fit_the_encoder():
     assert sum(p.numel() for p in network.parameters()) < 3.5e6
 
 
-def test_without_the_package_weights_come_from_the_hub_or_else_from_the_bundled_model(tmp_path, monkeypatch, caplog):
+def test_without_the_package_weights_come_from_the_hub_or_are_an_error(tmp_path, monkeypatch):
     weights = timm.create_model("tf_efficientnet_lite0").state_dict()
     monkeypatch.setitem(PACKAGED, "tf_efficientnet_lite0", "not_installed")
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_OFFLINE", True)
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(tmp_path))
-    config, bundled = FrameModelConfig(kind="deeplab"), load_model(model_path("street-lite0")).network.frame
-    torch.testing.assert_close(build_frame_model(config, 11).encoder.state_dict(), bundled.encoder.state_dict())
-    assert "starts from the encoder of street-lite0" in caplog.text
-    assert config.initial_weights() == "encoder: that of street-lite0; head: random"
+    config = FrameModelConfig(kind="deeplab")
+    with pytest.raises(UserError, match=r"cannot be downloaded .* or pip install not-installed"):
+        build_frame_model(config, 11)
     with pytest.raises(UserError, match=r"cannot be downloaded .* or set encoder_weights"):
         build_frame_model(FrameModelConfig(kind="deeplab", encoder="resnet18"), 11)
     cached, commit = tmp_path / "models--timm--tf_efficientnet_lite0.in1k", "0" * 40

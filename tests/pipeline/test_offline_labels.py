@@ -12,7 +12,6 @@ from helpers.toy_towns import SELF_TRAINING, TOWNS
 from crossfade.data.dataset import ClipDataset
 from crossfade.data.manifest import Reading
 from crossfade.media.images import read_image, read_label
-from crossfade.methods.components.ema_teacher import OfflineConfig
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.video_network import Stream
 from crossfade.pipeline import train
@@ -23,6 +22,7 @@ from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers import label, model, refine
+from crossfade.teachers.config import OfflineConfig
 from crossfade.teachers.model import KeptPredictions
 from crossfade.teachers.refine import joint_scores, spatial_prior
 from crossfade.training.config import Runtime

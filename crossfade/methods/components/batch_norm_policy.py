@@ -11,7 +11,7 @@ from contextlib import AbstractContextManager, nullcontext
 from itertools import islice
 from typing import Literal, Self, final
 
-from pydantic import Field, PositiveInt, model_validator
+from pydantic import PositiveInt, model_validator
 from torch import nn
 
 from crossfade.core.validation import Section
@@ -30,7 +30,10 @@ from crossfade.models.batch_norm import (
 from crossfade.models.video_network import VideoNetwork
 
 SOURCE_SHARE = 0.5
-"""The default weight of the source statistics in blended statistics."""
+"""The weight of the source's statistics in blended ones; see `blend_statistics`."""
+
+MOMENTUM = 0.05
+"""The rate at which a teacher's statistics track each batch of target frames."""
 
 
 class BatchNormConfig(Section):
@@ -39,27 +42,21 @@ class BatchNormConfig(Section):
     Attributes:
         statistics: "source": keep the source model's statistics. "target": estimate them on target frames before the
             first and after the last step, and let the teacher's track the target in between. "blend": like "target",
-            but interpolated with the source's. "moving": keep the running averages of training, as most published
+            but averaged with the source's. "moving": keep the running averages of training, as most published
             methods do.
-        source_share: Weight of the source statistics in "blend", in [0, 1); see `blend_statistics`.
         student: "batch": the student normalizes by batch statistics, as usual in training. "fixed": its statistics are
             frozen at their initial values. Its weights then adapt to these frozen statistics, so the teacher and the
             deployed network keep them too. "head": only the encoder's are frozen, which suits a new head and small
             batches.
         batches: The number of batches per domain over which statistics are estimated.
-        momentum: Momentum with which the teacher's statistics track each batch of target frames, in (0, 1].
     """
 
     statistics: Literal["source", "target", "blend", "moving"] = "blend"
-    source_share: float = Field(default=SOURCE_SHARE, ge=0.0, lt=1.0)
     student: Literal["batch", "fixed", "head"] = "batch"
     batches: PositiveInt = 20
-    momentum: float = Field(default=0.05, gt=0.0, le=1.0)
 
     @model_validator(mode="after")
-    def _check_source_share(self) -> Self:
-        if self.source_share != SOURCE_SHARE and self.statistics != "blend":
-            raise ValueError(f"source_share has no effect with statistics: {self.statistics}; set statistics: blend")
+    def _check_student(self) -> Self:
         if self.student == "head" and self.statistics != "moving":
             raise ValueError("with student: head, the head keeps its running averages; set statistics: moving")
         return self
@@ -77,7 +74,7 @@ class BatchNormConfig(Section):
     @property
     def share(self) -> float:
         """The weight of the source's BatchNorm statistics when they are blended with the target's."""
-        return self.source_share if self.statistics == "blend" else 0.0
+        return SOURCE_SHARE if self.statistics == "blend" else 0.0
 
 
 @final
@@ -120,7 +117,7 @@ class BatchNormPolicy(nn.Module):
         """Return a context in which the teacher's BatchNorm statistics track its input frames, if so configured."""
         if not self.config.followed:
             return nullcontext()
-        return following_statistics(teacher, self.config.momentum, self.origin, self.config.share)
+        return following_statistics(teacher, MOMENTUM, self.origin, self.config.share)
 
     def finish(self, network: VideoNetwork, target: Iterable[Clip] | None, source: Iterable[Clip] | None) -> None:
         """Set the deployed network's final BatchNorm statistics; called after the last step.

@@ -8,49 +8,46 @@ pseudo-labels with its share of the source model's predictions on the target.
 import logging
 from collections.abc import Iterable, Sequence
 from itertools import islice
-from typing import Any, Literal, final
+from typing import Any, final
 
 import torch
 import torch.distributed
-from pydantic import Field, PositiveInt
+from pydantic import Field
 from torch import Tensor
 
 from crossfade.core.validation import Section
 from crossfade.data.clip import Clip
-from crossfade.methods.components.class_counts import class_counts
 from crossfade.methods.components.forward import run
+from crossfade.methods.components.mixing import class_counts
 from crossfade.models.frame.base import best_classes
 from crossfade.models.video_network import VideoNetwork
 
 START_BATCHES = 30
 """Batches of target frames on which the source model's class shares are measured."""
 
+MIN_SHARE = 0.01
+"""Classes with a smaller share of the source model's predictions are not monitored."""
+
+DROP = 0.1
+"""A class has collapsed when its share falls below this fraction of its share under the source model."""
+
+EVERY = 25
+"""Steps between two checks; a check counts the pseudo-labels of all steps since the last one."""
+
 _log = logging.getLogger(__name__)
 Weights = dict[str, Tensor]
 
 
 class CollapseConfig(Section):
-    """Options of the collapse monitor.
-
-    Attributes:
-        min_share: Classes with a smaller share of the source model's predictions are not monitored, in [0, 1].
-        drop: A class has collapsed when its share falls below this fraction of its share under the source model.
-        every: Steps between two checks; a check counts the pseudo-labels of all steps since the last one.
-        action: After a collapse the weights of the last good check are restored, and the run ends there ("stop") or
-            goes on ("continue").
-    """
-
-    min_share: float = Field(default=0.01, gt=0.0, le=1.0)
-    drop: float = Field(default=0.1, gt=0.0, lt=1.0)
-    every: PositiveInt = 25
-    action: Literal["stop", "continue"] = "stop"
+    """The collapse monitor, which has no options."""
 
 
 class GuardConfig(Section):
     """Options that guard against self-training making the network worse.
 
     Attributes:
-        collapse: The collapse monitor; null: off, {}: on with its defaults.
+        collapse: {}: if a class vanishes from the pseudo-labels, the training ends with the last weights before that;
+            null: off.
         start_share: Weight of the source model when it is interpolated into the final weights and BatchNorm statistics,
             in [0, 1) (WiSE-FT, Wortsman et al., CVPR 2022). At 0.5, most of a gain remains, and little is lost where
             training did harm.
@@ -64,8 +61,7 @@ class GuardConfig(Section):
 class CollapseMonitor:
     """Checks the pseudo-labels for collapsed classes, and keeps the weights of the last check that passed."""
 
-    def __init__(self, config: CollapseConfig, class_names: Sequence[str]) -> None:
-        self.config = config
+    def __init__(self, class_names: Sequence[str]) -> None:
         self.class_names = tuple(class_names)
         self.reference = torch.zeros(len(class_names))
         self.counts = torch.zeros(len(class_names), dtype=torch.int64)
@@ -98,41 +94,40 @@ class CollapseMonitor:
         self.counts = self.counts.to(labels.device) + class_counts(labels, len(self.counts)).sum(0)
 
     def after_step(self, step: int, student: VideoNetwork, teacher: VideoNetwork) -> None:
-        """Check the class shares every `every` steps, and restore both networks after a collapse.
+        """Check the class shares every `EVERY` steps, and restore both networks after a collapse.
 
         Once the monitor has stopped the run, it restores the same weights after every further step.
         """
         if self.stopped:
             self._restore(student, teacher)
             return
-        if (step + 1) % self.config.every:
+        if (step + 1) % EVERY:
             return
         collapsed = self._find_collapsed()
         if not collapsed:
             self.good_step, self.good = step + 1, (_copy_weights(student), _copy_weights(teacher))
             return
         self._restore(student, teacher)
-        self.stopped = self.config.action == "stop"
+        self.stopped = True
         _log.warning(
             "step %d: class collapse: the pseudo-label share of %s fell below %g times the share that the source "
-            "model predicts; restoring the weights of step %d%s",
+            "model predicts; restoring the weights of step %d, where the run ends",
             step + 1,
             ", ".join(collapsed),
-            self.config.drop,
+            DROP,
             self.good_step,
-            ", where the run ends" if self.stopped else "",
         )
 
     def _find_collapsed(self) -> list[str]:
         """Return the names of the collapsed classes, and reset the counts."""
         counts = summed_over_processes(self.counts.cpu())
         self.counts = torch.zeros_like(self.counts)
-        watched = self.reference >= self.config.min_share
+        watched = self.reference >= MIN_SHARE
         if not bool(watched.any()) or not bool(counts.any()):
             return []
         ratio = torch.where(watched, counts / counts.sum() / self.reference.clamp_min(1e-8), 1.0)
         self.lowest = float(ratio.min())
-        return [name for name, value in zip(self.class_names, ratio, strict=True) if value < self.config.drop]
+        return [name for name, value in zip(self.class_names, ratio, strict=True) if value < DROP]
 
     def _restore(self, student: VideoNetwork, teacher: VideoNetwork) -> None:
         assert self.good is not None

@@ -20,10 +20,10 @@ from crossfade.core.errors import UserError
 from crossfade.core.validation import Section
 from crossfade.data.clip import IGNORE, Clip
 from crossfade.media.optical_flow.field import OpticalFlow
-from crossfade.methods.components.class_counts import class_counts
 from crossfade.methods.components.mixing import (
     Layer,
     Mixed,
+    class_counts,
     class_mask,
     clip_mask,
     compose,

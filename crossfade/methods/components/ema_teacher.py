@@ -14,9 +14,7 @@ from crossfade.methods.components.batch_norm_policy import BatchNormPolicy
 from crossfade.methods.components.forward import OpticalFlowTable, run
 from crossfade.models.batch_norm import copy_statistics
 from crossfade.models.video_network import VideoNetwork
-from crossfade.teachers.config import USE_TEACHERS, TeacherKind
-from crossfade.teachers.config import OfflineConfig as OfflineConfig
-from crossfade.teachers.config import TeacherSource as TeacherSource
+from crossfade.teachers.config import USE_TEACHERS, OfflineConfig, TeacherKind, TeacherSource
 
 NetworkT = TypeVar("NetworkT", bound=nn.Module)
 
@@ -39,7 +37,6 @@ class TeacherConfig(TeacherSource):
         decay: Decay α of the moving average of the weights, in [0, 1].
         ramp: Whether the decay is min(1 − 1/(i + 1), α) after i updates, so that the teacher follows the student
             closely at first (published for DAFormer, HRDA and MIC).
-        flip: Whether the teacher averages its probabilities over the frames and their horizontal flips.
         deploy: The network that is saved and evaluated.
     """
 
@@ -47,7 +44,6 @@ class TeacherConfig(TeacherSource):
     offline: OfflineConfig | None = None
     decay: float = Field(default=0.99, ge=0.0, le=1.0)
     ramp: bool = False
-    flip: bool = False
     deploy: Literal["teacher", "student"] = "teacher"
 
     @model_validator(mode="after")
@@ -130,14 +126,7 @@ class EMATeacher(nn.Module):
     def predict(self, frames: Tensor, optical_flow: OpticalFlowTable) -> Tensor:
         """Return the newest frame's probabilities (B, K, H, W); estimated BatchNorm statistics track the frames."""
         with self.statistics.following(self.network) if self.other is None else nullcontext():
-            probabilities = self._probabilities(frames, optical_flow)
-            if self.config.flip:
-                mirrored = {pair: flow.flipped() for pair, flow in optical_flow.items()}
-                probabilities = (probabilities + self._probabilities(frames.flip(-1), mirrored).flip(-1)) / 2
-        return probabilities
-
-    def _probabilities(self, frames: Tensor, optical_flow: OpticalFlowTable) -> Tensor:
-        output = run(self.labeler, frames, optical_flow)
+            output = run(self.labeler, frames, optical_flow)
         return self.labeler.enlarged(output.logits.float(), (frames.shape[-2], frames.shape[-1])).softmax(1)
 
     def update(self, student: VideoNetwork, step: int) -> None:

@@ -19,6 +19,7 @@ from torch import Tensor, nn
 from crossfade.core.device import constant
 from crossfade.core.errors import UserError
 from crossfade.core.validation import Section
+from crossfade.data.dataset import Clips
 from crossfade.data.transforms.photometric import PhotometricConfig
 from crossfade.methods.components.ema_teacher import frozen_copy
 from crossfade.methods.components.forward import check_features
@@ -154,6 +155,11 @@ class MICPartsConfig(Section):
     feature_distance: FeatureDistanceConfig | None = None
     rare_classes: RareClassConfig | None = None
     mix_photometric: PhotometricConfig = PhotometricConfig(blur=0.5)
+
+
+def rare_class_sampling(source: Clips, config: RareClassConfig | None) -> np.ndarray | None:
+    """Return `rare_class_weights` for the clips of a source; None if rare-class sampling is off."""
+    return None if config is None else rare_class_weights(source.class_counts(), math.prod(source.domain.size), config)
 
 
 def rare_class_weights(counts: np.ndarray, pixels: int, config: RareClassConfig) -> np.ndarray:

@@ -31,6 +31,16 @@ def present_classes(labels: Tensor, num_classes: int) -> Tensor:
     return found.scatter_(1, flat.clamp(0, 255), True)[:, :num_classes]
 
 
+def class_counts(labels: Tensor, num_classes: int) -> Tensor:
+    """Count the pixels of each class in `labels` (B, H, W), without ignored ones; returns (B, K) int64.
+
+    `torch.bincount` would make the host wait for a GPU.
+    """
+    # Each row has its own bins, so that few threads of a GPU add to the same number.
+    rows, ones = labels.new_zeros(*labels.shape[:2], num_classes + 1), labels.new_ones(()).expand_as(labels)
+    return rows.scatter_add_(2, labels.clamp(max=num_classes), ones).sum(1)[:, :num_classes]
+
+
 def pick_classes(candidates: Tensor, count: int | str) -> Tensor:
     """Pick classes at random, without replacement, out of `candidates` (B, K) bool; the result is a subset.
 

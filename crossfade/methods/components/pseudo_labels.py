@@ -1,31 +1,27 @@
 """Pseudo-labels: how a network labels clips, how labels are warped by optical flow, and how they are weighted.
 
 The labeler predicts the newest frame (`own`) and the previous frame, whose prediction is warped by optical flow
-(`warped`, as in TPS and STCL). The other ways to combine the two follow the UnifiedVideoDA study (arXiv 2402.00868):
-keep pixels where they agree (UDA-VSS, MOM), optionally also confident pixels or rare classes, or take the more
-confident one (DA-VSN). The study's upper bound needs ground truth, so it is in
-`crossfade.evaluation.metrics.pseudo_label_quality`, which training code must not import.
+(`warped`, as in TPS and STCL). They can also be kept only where both agree, as in UDA-VSS and MOM (see the study
+UnifiedVideoDA, arXiv 2402.00868).
 """
 
 from dataclasses import dataclass, replace
-from typing import Literal, final
+from typing import Literal
 
 import torch
 from pydantic import Field
-from torch import Tensor, nn
+from torch import Tensor
 
-from crossfade.core.device import widest_float
 from crossfade.core.validation import Section
 from crossfade.data.clip import IGNORE, Clip
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.media.optical_flow.warp import warp
-from crossfade.methods.components.class_counts import class_counts, class_sums
 from crossfade.methods.components.forward import reading_at, run_frames
 from crossfade.models.frame.base import best_classes
 from crossfade.models.video_network import VideoNetwork
 
 Weighting = Literal["share", "batch_share", "threshold", "none"]
-OverOpticalFlow = Literal["now", "warped", "agreement", "agreement_or_sure", "agreement_or_rare", "max_confidence"]
+OverOpticalFlow = Literal["now", "warped", "agreement"]
 
 
 class WeightingConfig(Section):
@@ -33,15 +29,12 @@ class WeightingConfig(Section):
 
     Attributes:
         threshold: Confidence above which a pixel counts as confident, in [0, 1].
-        class_decay: If above 0, each class gets an adaptive threshold, an EMA with this decay that never exceeds
-            `threshold` (see `running_thresholds`).
         weighting: "share": all pseudo-labels of a frame are weighted by its share of confident pixels; "batch_share":
             by the batch's share (published for DACS, DAFormer and MIC); "threshold": confident pixels get weight 1 and
             the others 0; "none": all get weight 1.
     """
 
     threshold: float = Field(default=0.9, ge=0.0, le=1.0)
-    class_decay: float = Field(default=0.0, ge=0.0, lt=1.0)
     weighting: Weighting = "share"
 
 
@@ -53,9 +46,9 @@ class LabelConfig(WeightingConfig):
             "frozen": the source model; and "frozen_then_self": the source model until `switch`, then the student
             (published).
         switch: Share of the steps after which the student labels (published: 8,000 of 40,000).
-        over_optical_flow: How the predictions for the current and the previous frame are combined; see
-            `combine_over_optical_flow` (published: "warped"). All values but "now" need one more forward pass of the
-            labeler.
+        over_optical_flow: Which prediction is the label. "now": that for the current frame; "warped": that for the
+            previous one, moved along the optical flow (published); "agreement": "now", ignored where the two differ.
+            The last two need one more forward pass of the labeler.
         fill: What "warped" does where the optical flow is invalid. "own": use the current frame's prediction (one more
             forward pass); "ignore": ignore the pixel; "none": treat all optical flow as valid (published).
         mirror: Probability that the labeler's input is flipped horizontally (published: 0.5).
@@ -112,14 +105,7 @@ class ClipLabels:
 
 
 @torch.no_grad()
-def pseudo_labels(
-    network: VideoNetwork,
-    clip: Clip,
-    config: LabelConfig,
-    frames: int,
-    thresholds: Tensor | None = None,
-    rare: Tensor | None = None,
-) -> ClipLabels:
+def pseudo_labels(network: VideoNetwork, clip: Clip, config: LabelConfig, frames: int) -> ClipLabels:
     """Pseudo-label the newest `frames` frames of a clip, encoding each frame once.
 
     Only the newest frame's labels can include a warped prediction; earlier frames get their own predictions. Frames
@@ -131,8 +117,6 @@ def pseudo_labels(
         clip: Target frames, reaching back `config.past(network.past)` and `frames` - 1 frames before the newest.
         config: How labels are made.
         frames: How many frames are labeled.
-        thresholds: (K,), see `combine_over_optical_flow`.
-        rare: (K,) bool, likewise.
     """
     mirrored = bool(torch.rand(()) < config.mirror)
     legacy = config.mirror_warp == "legacy"
@@ -161,7 +145,7 @@ def pseudo_labels(
             warped = _flip_if(warped, legacy and mirrored)
             known = torch.ones_like(inside) if config.fill == "none" else optical_flow.valid & inside
             valid = _flip_if(known, legacy and mirrored)
-    labels, confidence = combine_over_optical_flow(own, warped, valid, config.over_optical_flow, thresholds, rare)
+    labels, confidence = combine_over_optical_flow(own, warped, valid, config.over_optical_flow)
     newest = ClipLabels(labels[:, None], confidence[:, None])
     if own is not None and warped is not None and valid is not None:
         here, there = best_classes(own), best_classes(warped).masked_fill(~valid[:, 0], IGNORE)
@@ -209,12 +193,7 @@ def _flip_clip(clip: Clip, legacy: bool) -> Clip:
 
 
 def combine_over_optical_flow(
-    own: Tensor | None,
-    warped: Tensor | None,
-    valid: Tensor | None,
-    how: OverOpticalFlow,
-    thresholds: Tensor | None = None,
-    rare: Tensor | None = None,
+    own: Tensor | None, warped: Tensor | None, valid: Tensor | None, how: OverOpticalFlow
 ) -> tuple[Tensor, Tensor]:
     """Combine the predictions for the current and the warped previous frame into pseudo-labels and confidences.
 
@@ -223,11 +202,7 @@ def combine_over_optical_flow(
             are then ignored.
         warped: (B, K, H, W) probabilities of the previous frame, warped to this one; None only with "now".
         valid: (B, 1, H, W) bool, where the optical flow is valid; elsewhere every combination falls back on `own`.
-        how: "now": own alone; "warped": the neighbor's; "agreement": own, ignored where the two differ;
-            "agreement_or_sure": the same, but own is kept above its class's threshold; "agreement_or_rare": the same,
-            but own is kept for rare classes; "max_confidence": the more confident of the two.
-        thresholds: (K,), for "agreement_or_sure".
-        rare: (K,) bool, for "agreement_or_rare".
+        how: "now": own alone; "warped": the neighbor's; "agreement": own, ignored where the two differ.
 
     Returns:
         Labels (B, H, W) int64 with 255 = ignore, and confidences (B, H, W) in [0, 1], 0 where ignored.
@@ -246,58 +221,12 @@ def combine_over_optical_flow(
         confidence, label = torch.where(valid, warped, own).max(1)
         return label, confidence
     confidence, label = own.max(1)
-    if how == "max_confidence":
-        there, other = warped.max(1)
-        better = known & (there > confidence)
-        return torch.where(better, other, label), torch.where(better, there, confidence)
     ignored = known & (best_classes(warped) != label)
-    if how == "agreement_or_sure":
-        assert thresholds is not None
-        ignored &= ~(confidence > thresholds[label])
-    if how == "agreement_or_rare":
-        assert rare is not None
-        ignored &= ~rare[label]
     return label.masked_fill(ignored, IGNORE), confidence.masked_fill(ignored, 0.0)
 
 
-@final
-class ConfidenceWeighting(nn.Module):
-    """Weights pseudo-labels by confidence, and holds the adaptive per-class thresholds (K,)."""
-
-    thresholds: Tensor
-
-    def __init__(self, config: WeightingConfig, num_classes: int) -> None:
-        super().__init__()
-        self.config = config
-        self.register_buffer("thresholds", torch.full((num_classes,), config.threshold))
-
-    def weigh(self, labels: Tensor, confidence: Tensor) -> tuple[Tensor, Tensor]:
-        """Return the loss weights of pseudo-labels (B, H, W) as `confidence_weight` does, and update the thresholds."""
-        p = self.config
-        if p.class_decay == 0:
-            return confidence_weight(confidence, p.threshold, p.weighting)
-        own = self.thresholds[labels.clamp(max=len(self.thresholds) - 1)]
-        self.thresholds = running_thresholds(self.thresholds, labels, confidence, p.threshold, p.class_decay)
-        return confidence_weight(confidence, own, p.weighting)
-
-
-def running_thresholds(thresholds: Tensor, labels: Tensor, confidence: Tensor, ceiling: float, decay: float) -> Tensor:
-    """Move per-class thresholds (K,) toward each class's mean confidence, so that hard classes get labels too.
-
-    The threshold of class k is updated as t_k ← decay·t_k + (1 − decay)·min(ceiling, mean confidence of the pixels
-    labeled k); classes that a batch lacks keep their thresholds. `labels` and `confidence` are (B, H, W).
-    """
-    classes = len(thresholds)
-    pixels = class_counts(labels, classes).sum(0)
-    total = class_sums(labels, confidence.to(widest_float(labels.device)), classes).sum(0)
-    mean = (total / pixels.clamp_min(1)).clamp(max=ceiling).to(thresholds)
-    return torch.where(pixels > 0, decay * thresholds + (1 - decay) * mean, thresholds)
-
-
-def confidence_weight(confidence: Tensor, threshold: float | Tensor, weighting: Weighting) -> tuple[Tensor, Tensor]:
+def confidence_weight(confidence: Tensor, threshold: float, weighting: Weighting) -> tuple[Tensor, Tensor]:
     """Compute the loss weights of pseudo-labels (DACS, Tranheden et al., WACV 2021, equation 4); see WeightingConfig.
-
-    A pixel is confident if it exceeds `threshold`, which is a number or a map (B, H, W).
 
     Returns:
         Weights (B, H, W), and the share of confident pixels of the batch, a scalar.

@@ -8,14 +8,12 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
-from typing import Any, Literal, Self, final
+from typing import Any, Literal, final
 
 import numpy as np
-import torch
-from pydantic import Field, NonNegativeFloat, model_validator
+from pydantic import Field, NonNegativeFloat
 from torch import Tensor
 
-from crossfade.core.device import constant
 from crossfade.data.clip import IGNORE, Clip
 from crossfade.data.dataset import Clips
 from crossfade.data.transforms.geometric import GeometricConfig, geometric, randomly_placed
@@ -25,28 +23,20 @@ from crossfade.data.visualization import mixed_figure
 from crossfade.methods.base import Method, MethodConfig, PseudoLabelRecord, StepOutput
 from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy
 from crossfade.methods.components.collapse_monitor import CollapseMonitor, GuardConfig
-from crossfade.methods.components.cross_domain_mixing import RARE_BELOW
-from crossfade.methods.components.ema_teacher import (
-    EMATeacher,
-    OfflineConfig,
-    TeacherConfig,
-    TeacherSource,
-    frozen_copy,
-    missing_teacher,
-    update_ema,
-)
+from crossfade.methods.components.ema_teacher import EMATeacher, TeacherConfig, frozen_copy, missing_teacher, update_ema
 from crossfade.methods.components.forward import newest, supervised_terms, with_now_labels
-from crossfade.methods.components.mic_parts import FeatureDistance, MICPartsConfig, hide, rare_class_weights
+from crossfade.methods.components.mic_parts import FeatureDistance, MICPartsConfig, hide, rare_class_sampling
 from crossfade.methods.components.mixing import Layer, Mixed, clip_mask, compose, pick_classes, present_classes, whole
 from crossfade.methods.components.pseudo_labels import (
     ClipLabels,
-    ConfidenceWeighting,
     LabelConfig,
     WeightingConfig,
+    confidence_weight,
     pseudo_labels,
 )
 from crossfade.models.losses.cross_entropy import balanced_weights
 from crossfade.models.video_network import VideoNetwork, VideoOutput
+from crossfade.teachers.config import OfflineConfig, TeacherSource
 
 MIN_CLASS_FREQUENCY = 1e-3
 """The class frequency below which a separate teacher's labels are not upweighted further; many of them are errors."""
@@ -143,10 +133,9 @@ class SelfTrainingMethod(Method, ABC):
         super().__init__(config, network, class_names)
         self.statistics = BatchNormPolicy(config.batch_norm, network)
         self.teacher = EMATeacher(config.teacher, self.statistics, network)
-        self.weighting = ConfidenceWeighting(weighting, self.num_classes)
-        collapse = config.guards.collapse
+        self.weighting = weighting
         self.label_weights: Tensor | None = None
-        self.monitor = None if collapse is None else CollapseMonitor(collapse, self.class_names)
+        self.monitor = None if config.guards.collapse is None else CollapseMonitor(self.class_names)
         self.start = frozen_copy(network) if config.guards.start_share > 0 else None
         self.parts = config if isinstance(config, MICPartsConfig) else MICPartsConfig()
         distance = self.parts.feature_distance
@@ -167,10 +156,7 @@ class SelfTrainingMethod(Method, ABC):
 
     def sampling_weights(self, source: Clips) -> np.ndarray | None:
         """Return the probabilities of rare-class sampling, or None if `rare_classes` is off."""
-        if self.parts.rare_classes is None:
-            return None
-        height, width = source.domain.size
-        return rare_class_weights(source.class_counts(), height * width, self.parts.rare_classes)
+        return rare_class_sampling(source, self.parts.rare_classes)
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
         """Estimate the BatchNorm statistics that training starts with, and the class shares of the source model."""
@@ -194,7 +180,7 @@ class SelfTrainingMethod(Method, ABC):
         pseudo = self._offline_labels(target) if p.teacher.labels_before else self.label(step, total, target)
         target = replace(target, labels=None)
         labels, confidence = pseudo.labels[:, -1], pseudo.confidence[:, -1]
-        weight, confident_share = self.weighting.weigh(labels, confidence)
+        weight, confident_share = confidence_weight(confidence, self.weighting.threshold, self.weighting.weighting)
         if self.label_weights is not None:
             weight = weight * self.label_weights[labels.clamp(max=self.num_classes - 1)]
         terms, figures = self.student_terms(LabeledBatch(source, target, pseudo, weight, step, total, draw))
@@ -303,17 +289,15 @@ class SelfTrainingMethod(Method, ABC):
             update_ema(self.deployed(), self.start, 1.0 - self.config.guards.start_share, buffers=True)
 
     def state_dict(self) -> dict[str, Any]:
-        """Return the state of the teacher, the per-class thresholds and the collapse monitor."""
+        """Return the state of the teacher and the collapse monitor."""
         return {
             "teacher": self.teacher.changing_weights(),
-            "weighting": self.weighting.state_dict(),
             "monitor": None if self.monitor is None else self.monitor.state_dict(),
         }
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         """Restore a `state_dict`."""
         self.teacher.network.load_state_dict(state["teacher"], strict=not self.teacher.is_idle)
-        self.weighting.load_state_dict(state["weighting"])
         if self.monitor is not None:
             self.monitor.load_state_dict(state["monitor"])
 
@@ -341,14 +325,6 @@ class PseudoLabelMethodConfig(SelfTrainingMethodConfig):
 
     labels: LabelConfig = LabelConfig()
 
-    @model_validator(mode="after")
-    def _check_teacher_flip(self) -> Self:
-        if self.teacher.flip:
-            raise ValueError(
-                f"{self.name} flips the labeler's input with `labels.mirror` (a probability): remove `teacher.flip`"
-            )
-        return self
-
 
 class PseudoLabelMethod(SelfTrainingMethod, ABC):
     """A self-training method whose pseudo-labels may be warped from the previous frame."""
@@ -371,9 +347,5 @@ class PseudoLabelMethod(SelfTrainingMethod, ABC):
 
     def labels_by(self, network: VideoNetwork, target: Clip, frames: int) -> ClipLabels:
         """Pseudo-label the newest `frames` frames with a network in its current mode; see `pseudo_labels`."""
-        p, thresholds = self.config.labels, self.weighting.thresholds
-        rare = None
-        if p.over_optical_flow == "agreement_or_rare":
-            rare = constant(self.rare_classes(RARE_BELOW).tolist(), thresholds.device, torch.bool)
         with self.statistics.following(network) if network is self.teacher.network else nullcontext():
-            return pseudo_labels(network, target, p, frames, thresholds, rare)
+            return pseudo_labels(network, target, self.config.labels, frames)

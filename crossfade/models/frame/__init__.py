@@ -9,7 +9,7 @@ from crossfade.core.registry import load_classes
 from crossfade.core.validation import validated
 from crossfade.models.config import ComponentConfig
 from crossfade.models.frame.base import FrameModel
-from crossfade.models.frame.encoder_weights import origin_of_weights
+from crossfade.models.frame.encoder_weights import HUB
 
 _CLASSES = {
     "deeplab": "deeplab_v3plus.DeepLab",
@@ -55,7 +55,8 @@ class FrameModelConfig(ComponentConfig):
         arguments = validated(FRAME_MODELS[self.kind].config_class, self.arguments)
         if not getattr(arguments, "pretrained", False):
             return "random"
-        return f"encoder: {origin_of_weights(getattr(arguments, 'encoder', ''))}; head: random"
+        published = HUB.get(getattr(arguments, "encoder", ""))
+        return f"encoder: {published.repository if published else 'ImageNet'}; head: random"
 
 
 def build_frame_model(config: FrameModelConfig, num_classes: int) -> FrameModel:

@@ -69,7 +69,6 @@ class DeepLabV2Config(Arguments):
         pretrained: start from torchvision's ImageNet weights (downloaded once); False: draw weights from N(0, 0.01).
         encoder_weights: a file with Caffe's ImageNet weights, from which the published trainings start
             (DeepLab_resnet_pretrained_imagenet.pth); used instead.
-        freeze_bn: freeze the affine parameters of BatchNorm.
         align_corners: how logits are resized to the image; True as published.
     """
 
@@ -77,7 +76,6 @@ class DeepLabV2Config(Arguments):
     dilations: PositiveInts = (6, 12, 18, 24)
     pretrained: bool = False
     encoder_weights: str | None = None
-    freeze_bn: bool = True
     align_corners: bool = False
 
 
@@ -116,7 +114,7 @@ class DeepLabV2(FrameModel):
         for module in self.modules():
             if isinstance(module, nn.Conv2d):
                 nn.init.normal_(module.weight, std=0.01)
-            elif isinstance(module, nn.BatchNorm2d) and config.freeze_bn:
+            elif isinstance(module, nn.BatchNorm2d):  # as published
                 module.weight.requires_grad_(False)
                 module.bias.requires_grad_(False)
         if config.encoder_weights is not None:
