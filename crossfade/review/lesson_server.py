@@ -1,4 +1,4 @@
-"""The web server of a lesson. Unlike that of a review, it shows what the model predicts."""
+"""The web server of a lesson, whose page shows what the teacher predicts and takes the answers that correct it."""
 
 import base64
 import io
@@ -78,7 +78,7 @@ class LessonServer(PageServer):
         seen = lesson.seen[frame]
         x, y = question.corner if question.region is None else innermost(lesson.regions(frame)[question.region].mask)
         pictures = [f"frames/{k}.jpg" for k in range(len(lesson.places))]
-        point = {"x": x, "y": y, "region": question.region, "pictures": [pictures[frame]], "center": 0}
+        point = {"x": x, "y": y, "region": question.region, "picture": pictures[frame]}
         size = fitted_size(lesson.corrector.target.size, OVERLAY_SIZE)
         time = f", at {seen.seconds:.1f} s" if len(lesson.places[frame][0].frames) > 1 else ""  # a photo has none
         return {

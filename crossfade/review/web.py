@@ -1,7 +1,7 @@
-"""What the web servers of a review and of a lesson have in common.
+"""The HTTP side of the page of `crossfade review`.
 
-They listen on the loopback interface, and every address begins with a random token, which keeps out the other users of
-a shared machine and other pages in the browser. They serve a fixed set of routes and never a file by its name.
+The server listens on the loopback interface, and every address begins with a random token, which keeps out the other
+users of a shared machine and other pages in the browser. It serves a fixed set of routes and never a file by its name.
 """
 
 import json
@@ -44,7 +44,7 @@ class PageServer(ThreadingHTTPServer, ABC):
         finished: whether the person has pressed Finish.
     """
 
-    actions: ClassVar[tuple[str, ...]] = ("answer", "undo")
+    actions: ClassVar[tuple[str, ...]]
     """The routes that `act` handles."""
 
     def __init__(self, classes: Sequence[str], port: int) -> None:
@@ -97,7 +97,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._refuse(HTTPStatus.NOT_FOUND, "There is no such page.")
 
     def do_POST(self) -> None:
-        """Handle a request from the web page to record an answer, undo the last one, or finish the review."""
+        """Handle one of the server's `actions`, or Finish."""
         if (route := self._route()) is None:
             return
         if route not in (*self.server.actions, "finish"):
@@ -136,7 +136,7 @@ class _Handler(BaseHTTPRequestHandler):
         try:
             with self.server.lock:
                 if self.server.closed:
-                    raise UserError("the review has ended: start crossfade review again")
+                    raise UserError("the lesson has ended: start crossfade review again")
                 is_outdated = action is not None and body is not None and not self.server.act(action, body)
                 state = self.server.state() | ({"outdated": True} if is_outdated else {})
         except UserError as error:  # a full disk, or an edit of the answers file

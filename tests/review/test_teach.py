@@ -1,4 +1,4 @@
-"""`crossfade review --teach`: the page in Chromium, and the training that follows it."""
+"""`crossfade review`: the page in Chromium, and the training that follows it."""
 
 import shutil
 import threading
@@ -19,12 +19,12 @@ from benchmarks.rows import persons
 from crossfade.cli.main import main
 from crossfade.core.errors import DownloadError, UserError
 from crossfade.core.files import read_json, sha256, write_json
+from crossfade.core.lease import this_process
 from crossfade.media.video.reader import open_frames
 from crossfade.pipeline.adaptation import teaching
-from crossfade.pipeline.adaptation.result import open_review
 from crossfade.pipeline.adaptation.teaching import open_lesson
 from crossfade.review.lesson_server import LessonServer
-from crossfade.teachers.answers.file import read_answers
+from crossfade.teachers.answers.file import read_answers, write_answers
 from crossfade.teachers.answers.marks import mask_from_text
 from crossfade.teachers.regions.masks import Regions
 from crossfade.teachers.regions.outlines import Outlines
@@ -82,7 +82,7 @@ def teach(monkeypatch, person, folder="adapted"):
 
     with monkeypatch.context() as patch:
         patch.setattr(LessonServer, "serve_forever", with_person)
-        assert main(["review", folder, "--teach"]) == 0
+        assert main(["review", folder]) == 0
 
 
 def send(server, action, **body):
@@ -216,7 +216,6 @@ def test_a_lesson_in_the_browser_changes_the_overlay_and_then_the_model(monkeypa
     assert all(old != new for old, new in zip(before, weights(), strict=True))
     assert [each.taught for each in read_answers(FILE)] == [True] * 4
     assert "3 answers" in capsys.readouterr().out
-    assert open_review(Path("adapted")).answers() == []  # they do not judge
 
 
 def test_an_answer_that_changes_much_is_told_and_can_be_undone(monkeypatch):
@@ -292,6 +291,87 @@ def test_outdated_and_invalid_requests_change_nothing(monkeypatch):
     assert read_answers(FILE) == []
 
 
+def test_only_the_lesson_is_served_and_only_with_the_token(monkeypatch):
+    def person(server):
+        assert server.server_address[0] == "127.0.0.1"
+        assert ask(f"{server.address}frames/0.jpg").startswith(b"\xff\xd8")
+        root = server.address.removesuffix(f"{server.token}/")
+        for address, body, status in (
+            (root, None, 403),
+            (f"{root}state", None, 403),
+            (f"{root}{server.token[:-1]}/finish", {}, 403),
+            (f"{server.address}answers.json", None, 404),
+            (f"{server.address}../dive.mp4", None, 404),
+            (f"{server.address}frames/9.jpg", None, 404),
+            (f"{server.address}answer", [], 400),
+        ):
+            with pytest.raises(HTTPError) as refused:
+                ask(address, body)
+            refused.value.close()
+            assert refused.value.code == status, address
+        with pytest.raises(UserError, match="choose another --port"):
+            LessonServer(server.lesson, server.server_port)
+
+    teach(monkeypatch, person)
+
+
+def test_on_a_cluster_the_command_names_a_tunnel(monkeypatch, capsys):
+    monkeypatch.setenv("SLURM_JOB_ID", "1")
+    ports = []
+    teach(monkeypatch, lambda server: ports.append(server.server_port))
+    assert f"ssh -N -L {ports[0]}:127.0.0.1:{ports[0]} " in capsys.readouterr().out
+
+
+def test_the_browser_is_opened_without_the_token_in_its_command(monkeypatch):
+    opened = []
+
+    def browse(uri):
+        file = Path(uri.removeprefix("file://"))
+        opened.append((file, file.read_text(), file.parent.stat().st_mode & 0o077))
+
+    (home := Path("home").absolute()).mkdir()
+    (home / f"crossfade-review.{this_process()}0.killed").mkdir()
+    monkeypatch.setenv("HOME", str(home))
+    monkeypatch.setenv("DISPLAY", ":0")
+    for name in ("SSH_CONNECTION", "SLURM_JOB_ID"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setattr("webbrowser.open", browse)
+    teach(monkeypatch, lambda server: send(server, "finish"))
+    ((file, redirect, rights_of_others),) = opened
+    assert ("url=http://127.0.0.1:" in redirect, rights_of_others) == (True, 0)
+    assert (file.parent.parent, file.parent.name.startswith(".")) == (home, False)  # where a snap can read it
+    assert not [*home.glob("crossfade-*")]
+
+
+def test_many_classes_on_a_phone_and_a_server_that_has_ended(monkeypatch):
+    classes = [f"a_rather_long_name_of_class_{k}" for k in range(40)]
+    with open_browser() as browser:
+        visited = []
+
+        def person(server):
+            for name in classes:
+                server.lesson.add_class(name)
+            page, problems = visit(browser, server, viewport={"width": 360, "height": 740}, has_touch=True)
+            visited.append(page)
+            assert page.evaluate("document.documentElement.scrollWidth") <= 360
+            page.keyboard.type("/class_39")
+            press(page, "Enter")
+            assert (labels(), problems) == ([classes[39]], [])
+
+        teach(monkeypatch, person)
+        press(visited[0], "0")
+        assert "Your earlier answers are saved" in visited[0].inner_text("#error")
+
+
+def test_an_answer_of_a_stored_review_is_shown_and_can_be_removed():
+    open_lesson(Path("adapted")).answer(0, [(0.5, 0.5)], "reef")
+    write_answers(FILE, [each.model_copy(update={"review": "0123456789ab"}) for each in read_answers(FILE)])
+    lesson = open_lesson(Path("adapted"))
+    (answer,) = lesson.taught().own
+    lesson.remove(answer)
+    assert labels() == []
+
+
 def test_the_doubts_of_a_vote_are_asked_first_and_once_even_if_nobody_can_tell(outlined):
     file, places = Path("adapted/.work/labels/labels.json"), open_lesson(Path("adapted")).places
     doubts = [[places[frame][0].name, places[frame][1], x, 0.25] for frame, x in ((2, 0.2), (0, 0.4), (2, 0.8))]
@@ -363,16 +443,13 @@ def test_without_sam_the_page_asks_about_points(monkeypatch, caplog):
 
 
 @pytest.mark.parametrize(
-    ("words", "removed", "message"),
+    ("removed", "message"),
     [
-        (["dive.mp4"], None, "give its folder alone"),
-        (["--keep", "adapted"], None, "give its folder alone"),
-        ([], "adapted/.work/teacher/model.safetensors", "is damaged or missing: repeat crossfade adapt"),
-        ([], "adapted/.work/footage/manifest.parquet", "is damaged or missing: repeat crossfade adapt"),
+        ("adapted/.work/teacher/model.safetensors", "is damaged or missing: repeat crossfade adapt"),
+        ("adapted/.work/footage/manifest.parquet", "is damaged or missing: repeat crossfade adapt"),
     ],
 )
-def test_mistakes_are_said_before_the_first_click(words, removed, message, capsys):
-    if removed:
-        Path(removed).unlink()
-    assert main(["review", "adapted", *words, "--teach"]) == 2
+def test_mistakes_are_said_before_the_first_click(removed, message, capsys):
+    Path(removed).unlink()
+    assert main(["review", "adapted", "--teach"]) == 2
     assert message in capsys.readouterr().err

@@ -126,7 +126,7 @@ class Comparison:
         found = [f"{recipe.name}: {' '.join(recipe.findings)}" for recipe in self.recipes if recipe.findings]
         advice = (
             "If that is wrong for your target, a few labeled frames help most: give them to `crossfade init --labels`, "
-            "or set `train_labels`. `crossfade review MODEL VIDEO --beside MODEL` decides between two models."
+            "or set `train_labels`."
         )
         return [*found, advice] if found else []
 

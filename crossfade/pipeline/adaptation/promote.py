@@ -1,6 +1,5 @@
 """Promotion of registered models: the alias `champion` names the version in use, and moves only to a better one."""
 
-import shlex
 from dataclasses import replace
 
 from crossfade.core.device import choose_device
@@ -14,17 +13,10 @@ from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.evaluate import score_model
 from crossfade.pipeline.workspace import Workspace
-from crossfade.review.estimate import Estimate
-from crossfade.review.predictions import fingerprint
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.model import ModelOptions, ModelTeacher
 from crossfade.teachers.teach import TEACHER, load_fitted
 from crossfade.training.tracking.provenance import is_untrained, read_run
 from crossfade.training.tracking.registry import CANDIDATE, CHAMPION, aliases, download_model, set_alias
-from crossfade.training.tracking.reviews import find_review
-
-DEFAULT_TEACHER = "street-dinov2"
-"""The model that takes the teacher's place in a project that has fitted none."""
 
 
 def promote(workspace: Workspace, params: Params, name: str, model: str | None = None) -> str:
@@ -32,8 +24,8 @@ def promote(workspace: Workspace, params: Params, name: str, model: str | None =
 
     Without a `model`, which is named as for `crossfade.load_model`, that is the project's model of the recipe that was
     registered last, or else of the best one. The first version is compared with the model that its training started
-    from, if that had learned anything. If MLflow has a `crossfade review` of the two models, its answers decide.
-    Otherwise the labels of the pair's evaluation do, or without any, the agreement with a teacher, as in `adapt`.
+    from, if that had learned anything. The labels of the pair's evaluation decide, or without any, the agreement with
+    a teacher, as in `adapt`.
 
     Returns:
         What was decided, and why.
@@ -66,13 +58,10 @@ def promote(workspace: Workspace, params: Params, name: str, model: str | None =
             )
         set_alias(name, CHAMPION, known[CANDIDATE])
         return f"{name} version {known[CANDIDATE]} is the champion now: {rival} has other classes, and is not compared."
-    if (review := find_review(fingerprint(candidate), fingerprint(champion))) is not None:
-        verdict = Verdict.of_review(Estimate(review["gain"], review["margin"], round(review["answers"])))
-    else:
-        verdict = _by_labels(pair, champion, candidate) or judge_on_pair(pair, params, run["seed"], champion, candidate)
-    command = shlex.join(["crossfade", "review", f"models:/{name}@{CANDIDATE}", "VIDEO", "--beside", rival])
-    checked = f"The gain in mIoU is not checked. To check it: {command}"
-    checked = f"The gain is {verdict.points} points of mIoU over {rival}." if verdict.checked else checked
+    verdict = _by_labels(pair, champion, candidate) or judge_on_pair(pair, params, run["seed"], champion, candidate)
+    checked = f"The gain is {verdict.points} points of mIoU over {rival}."
+    if not verdict.checked:
+        checked = f"The gain in mIoU is not checked: that needs labels for two frames of '{pair.config.evaluate_on}'."
     if verdict.deploy:
         set_alias(name, CHAMPION, known[CANDIDATE])
     outcome = "is the champion now" if verdict.deploy else "is not promoted"
@@ -93,7 +82,7 @@ def judge_on_pair(pair: DomainPair, params: Params, seed: int, before: Model, af
     """Compare two models by their agreement with a teacher on the pair's evaluation split, whose labels are not read.
 
     The teacher is the first of params.yaml that is fitted, whichever the models have learned from, so that all versions
-    of a model are measured against the same one.
+    of a model are measured against the same one. Without a fitted teacher, neither model is called better.
     """
     place = pair.workspace
     context = TeacherContext(pair.label_space, place.root, place.predictions, choose_device(None))
@@ -102,11 +91,7 @@ def judge_on_pair(pair: DomainPair, params: Params, seed: int, before: Model, af
         if (folder / TEACHER).is_file() and (teacher := load_fitted(folder, context)) is not None:
             break
     else:
-        name = DEFAULT_TEACHER
-        try:
-            teacher = ModelTeacher.load(ModelOptions(folder=name), context, place.root)
-        except UserError as error:  # it cannot be downloaded, or knows none of the classes
-            return Verdict.without_labels(0.0, (f"no teacher is fitted, and {name} cannot stand in: {error}",))
+        return Verdict.without_labels(0.0, ("the project has fitted no teacher to compare the two models with",))
     voted = vote_on(pair, params, seed, teacher, context)
     verdict = judge(before, after, teacher, pair.evaluation, None, voted, pair.class_pixels, pair.target)
     return replace(verdict, reasons=(*verdict.reasons, f"the teacher is {name}"))

@@ -14,7 +14,6 @@ from crossfade.evaluation.changes import ClassChange, Scores, describe, mean_con
 from crossfade.evaluation.report.tables import Cell, Column, Row, Table
 from crossfade.pipeline.adaptation.layout import Choice
 from crossfade.pipeline.adaptation.verdict import UNKNOWN, Answer, Verdict
-from crossfade.review.estimate import Estimate
 
 REPORT = "report.json"
 MAX_LOST_CONSISTENCY = 10.0
@@ -56,8 +55,8 @@ class Findings(Section):
     Attributes:
         frames: the number of held-out frames.
         unseen: False if the teacher has learned from answers about them, because no other frames were left.
-        has_source_model: False if the adaptation had only the classes; a review then compares with the teacher.
-        pretrained: whether the source model is the student after its pretraining on the source.
+        has_source_model: False if the adaptation had only the classes; `changed` then compares with the teacher.
+        pretrained: whether the source model is the control: the same network, trained here on the source alone.
         changed: the share of their pixels on which the adapted model differs from the one that it is compared with.
         agreement: the mean IoU with the teacher's predictions for these frames.
         left_out: the classes that are not part of that mean, because the teacher hardly finds them.
@@ -82,7 +81,7 @@ class Findings(Section):
     @model_validator(mode="before")
     @classmethod
     def _read_earlier_formats(cls, values: Any) -> Any:
-        """Formats 1 and 2 list only the classes that have `shrunk`, and have an agreement in `other_light`."""
+        """Formats 1 to 3 have `shrunk` and `other_light`; before format 3, the former is all that lists classes."""
         match values:
             case {"shrunk": [*shrunk], "other_light": _, **others} if all(isinstance(c, dict) for c in shrunk):
                 return {"classes": [{key: c.get(key) for key in ("name", "shares")} for c in shrunk]} | others
@@ -97,13 +96,14 @@ class Findings(Section):
 
     @property
     def favored(self) -> Choice:
-        """The model to keep without a review. In doubt, a given model stays, and one trained here does not."""
+        """The model to keep. In doubt, a given model stays, and one trained here does not."""
         return "adapted" if (self.verdict.answer != "worse" if self.pretrained else self.verdict.deploy) else "source"
 
     @property
     def header(self) -> tuple[str, ...]:
         """The names of the models that `rows` has values of."""
-        return ("source model", "adapted model") if self.has_source_model else ("adapted model",)
+        other = "control" if self.pretrained else "source model"
+        return (other, "adapted model") if self.has_source_model else ("adapted model",)
 
     def rows(self) -> list[tuple[str, ...]]:
         """List each measure that is known with its values in percent."""
@@ -127,8 +127,6 @@ class Findings(Section):
             f"If that is wrong for your footage, a few labeled frames help most: run `crossfade pick {folder} "
             "--frames 4 --out picked`, correct these masks, and adapt again with `--labels`."
         )
-        if self.has_source_model:
-            advice += f" `crossfade review {folder}` decides between the two models."
         return [*found, *notes, advice] if found else notes
 
     def class_table(self) -> Table:
@@ -159,19 +157,21 @@ class Report(Section):
         format: the version of the file; a result that was made with version 1 has no `checksums`.
         findings: what is known without labels.
         taught: sentences on what the student has learned from.
-        predictions: the id of the predictions that a review of this result asks about.
-        review: what the answers of that review say; None while there are too few.
         kept: the model that the folder holds.
         checksums: {file: SHA-256} of each of the two models.
     """
 
-    format: Literal[1, 2, 3] = 1
+    format: Literal[1, 2, 3, 4] = 1
     findings: Findings
     taught: str
-    predictions: str
-    review: Estimate | None
     kept: Choice
     checksums: dict[Choice, dict[str, str]] | None = None
+
+    @model_validator(mode="before")
+    @classmethod
+    def _read_earlier_formats(cls, values: Any) -> Any:
+        """Formats 1 to 3 also have the id of reviewed `predictions`, and the estimate of a `review`."""
+        return {key: value for key, value in values.items() if key not in ("predictions", "review")}
 
     @classmethod
     def read(cls, out: Path) -> Self:
@@ -182,34 +182,31 @@ class Report(Section):
             raise UserError(f"{out / REPORT} is damaged, edited or missing: repeat crossfade adapt") from error
 
     def write(self, out: Path) -> None:
-        """Write the report into the result's folder, with the keys of format 2 too, which programs may read."""
-        content = self.model_dump(mode="json") | {"format": 3}
-        shrunk = [each for each in self.findings.classes if "Shrunk" in each.findings()]
-        rows = [{"name": each.name, "shares": [*each.shares], "teacher": None} for each in shrunk]
-        content["findings"] |= {"shrunk": rows, "other_light": None}
-        write_json(out / REPORT, content, checked=True)
+        """Write the report into the result's folder."""
+        write_json(out / REPORT, self.model_dump(mode="json") | {"format": 4}, checked=True)
 
     @property
     def verdict(self) -> Verdict:
-        """The verdict of a review against the source model, or else that of the findings."""
-        if self.review is None or not self.findings.has_source_model:
-            return self.findings.verdict
-        return Verdict.of_review(self.review)
+        """The verdict of the findings."""
+        return self.findings.verdict
 
     @property
     def summary(self) -> str:
         """Which model the folder holds and why."""
-        if self.findings.pretrained and self.review is None:
+        if self.findings.pretrained:
             found = "Whether adapting has helped is not known without labels"
             if self.findings.favored == "source":
                 found = "Adapting has cost much scale consistency, a sign of harm, but its gain is not known"
-            return f"{found}. The folder holds the {self.kept} model. The source model is the student before adapting."
+            kept = "adapted model" if self.kept == "adapted" else "control"
+            return (
+                f"{found}. The folder holds the {kept}. The control, in models/source, is the same network trained on "
+                "the source alone."
+            )
         if self.findings.has_source_model:
             return self.verdict.summary(self.kept == "adapted")
-        reviewed = "" if self.review is None else f" {self.review.sentence('It', 'its teacher')}"
         return (
             "The folder holds a new model for your classes. There is no source model to compare it with, and its mIoU "
-            f"is not known: look at the pictures.{reviewed}"
+            "is not known: look at the pictures."
         )
 
     def table(self) -> Table:

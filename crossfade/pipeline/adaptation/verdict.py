@@ -1,7 +1,7 @@
 """The verdict on a model.
 
 Without labels, only the agreement with a teacher can be measured, and that is not accuracy. A verdict therefore
-has points of mIoU only if it rests on the answers of `crossfade review`, and says "not checked" otherwise.
+has points of mIoU only if it rests on labels, and says "not checked" otherwise.
 """
 
 import math
@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from typing import Literal, Self
 
 from crossfade.evaluation.difference import NO_DIFFERENCE, in_words, sentence
-from crossfade.review.estimate import Estimate
 
 MIN_GAIN = 0.5
 """The smallest change of a label-free score, in percentage points, that counts as a difference."""
@@ -25,7 +24,7 @@ class Verdict:
 
     Attributes:
         answer: "better", "no clear difference" or "worse", for programs; `words` is for people.
-        gain: if `checked`, the estimated difference in mIoU in points. Otherwise it is the change of the label-free
+        gain: if `checked`, the measured difference in mIoU in points. Otherwise it is the change of the label-free
             score that decided, in percentage points, which estimates no mIoU. It is never NaN.
         margin: the half width of the approximate 90 % interval around `gain`; 100 if the verdict is not checked.
         reasons: one to three statements, the most important first.
@@ -35,12 +34,6 @@ class Verdict:
     gain: float
     margin: float
     reasons: tuple[str, ...]
-
-    @classmethod
-    def of_review(cls, estimate: Estimate) -> Self:
-        """Build the verdict that the answers of a review give."""
-        answer: Answer = "no clear difference" if not estimate.is_clear else "better" if estimate.gain > 0 else "worse"
-        return cls(answer, estimate.gain, estimate.margin, (f"{estimate.answers} answers of crossfade review",))
 
     @classmethod
     def without_labels(cls, change: float, reasons: tuple[str, ...]) -> Self:
@@ -70,15 +63,12 @@ class Verdict:
         return self.answer == "better"
 
     def summary(self, deployed: bool) -> str:
-        """State the verdict on an adapted model, and whether the result's folder holds that model."""
-        if self.checked:
-            found = f"{sentence('The adapted model', self.words, 'the source model')} ({self.points} points of mIoU)"
-        elif self.answer == NO_DIFFERENCE:
+        """State a verdict without labels on an adapted model, and whether the result's folder holds that model."""
+        if self.answer == NO_DIFFERENCE:
             found = sentence("The adapted model", NO_DIFFERENCE, "the source model")
         else:
             how = "more" if self.deploy else "less"
             found = f"The adapted model agrees {how} with the teacher than the source model does"
         kept = "it" if deployed else "the source model"
         joint = "so" if deployed == self.deploy else "and" if self.answer == NO_DIFFERENCE else "but as requested"
-        unchecked = "" if self.checked else " The gain in mIoU is not checked."
-        return f"{found}, {joint} the folder holds {kept}.{unchecked}"
+        return f"{found}, {joint} the folder holds {kept}. The gain in mIoU is not checked."

@@ -1,6 +1,6 @@
 """One lesson: a person corrects the teacher on frames of the training footage, and sees it change at once.
 
-All that lasts is in the answers file. The answers of a lesson belong to no review, so they never judge.
+All that lasts is in the answers file.
 """
 
 from collections.abc import Sequence
@@ -53,10 +53,10 @@ class Effect(NamedTuple):
 
 @dataclass(frozen=True)
 class Taught:
-    """What follows from the answers so far, those of reviews included.
+    """What follows from the answers so far.
 
     Attributes:
-        own: the answers of lessons that can be used.
+        own: the answers that can be used.
         labels: the class ids (N * h, w) of the lesson's N frames, one below the other.
     """
 
@@ -97,8 +97,7 @@ class Lesson:
         self.fixed = outlines.network.frame.unknown if has_source_model else ()
         self._outlines = outlines
         self._locator = locator
-        answers = read_answers(file)
-        earlier = [found for each, found in zip(answers, locator.frames(answers), strict=True) if each.review is None]
+        earlier = locator.frames(read_answers(file))
         asked = [*corrector.places, *(place for place, _ in doubts)]
         frames = dict([*map(locator.kept, asked), *filter(None, earlier)])
         self.places = [*frames]
@@ -193,7 +192,7 @@ class Lesson:
         corrected = Corrected(
             self.corrector, [each for each in located.points.values() if each.label not in self.fixed]
         )
-        own = [answer for answer in answers if answer.review is None and answer in located.points]
+        own = [answer for answer in answers if answer in located.points]
         labels = np.concatenate([*map(corrected.labels, self.places)])
         return Taught(space, located, own, corrected, self._questions.best(corrected), labels)
 

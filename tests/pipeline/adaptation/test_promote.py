@@ -3,14 +3,12 @@
 import shutil
 from pathlib import Path
 from types import SimpleNamespace
-from unittest.mock import Mock
 
 import pytest
 import yaml
 from helpers.toy_towns import TOWNS
 
 from crossfade.cli.main import main
-from crossfade.core.errors import DownloadError
 from crossfade.core.files import write_json
 from crossfade.pipeline.adaptation import promote as promotion
 from crossfade.pipeline.adaptation.verdict import Verdict
@@ -29,6 +27,7 @@ def registry(monkeypatch, tmp_path):
     known = {"candidate": "1"}
     networks = {"start": 0, "models:/street@candidate": 1}
     pair = SimpleNamespace(source="source", target="target", label_space=None, evaluation=SimpleNamespace(videos=()))
+    pair.config = SimpleNamespace(evaluate_on="val")
     monkeypatch.setattr(promotion, "register_candidate", lambda *_: None)
     monkeypatch.setattr(promotion, "indexed_pair", lambda *_: pair)
     monkeypatch.setattr(promotion, "aliases", lambda _: known)
@@ -41,8 +40,6 @@ def registry(monkeypatch, tmp_path):
         promotion, "load_model", lambda folder, *_: SimpleNamespace(network=networks[folder], classes=())
     )
     monkeypatch.setattr(promotion, "judge_on_pair", lambda *given: by_numbers(*given[-2:]))
-    monkeypatch.setattr(promotion, "fingerprint", lambda model: str(model.network))
-    monkeypatch.setattr(promotion, "find_review", lambda *_: None)
     return known, networks
 
 
@@ -66,32 +63,21 @@ def test_a_first_version_claims_no_gain_over_an_untrained_network(registry):
     assert known["champion"] == "1"
 
 
-def test_a_promotion_without_a_review_says_how_to_check_it(registry):
+def test_a_promotion_without_labels_says_how_to_check_it(registry):
     said = promotion.promote(Workspace(), None, "street")
-    assert said.endswith("not checked. To check it: crossfade review models:/street@candidate VIDEO --beside start")
+    assert said.endswith("not checked: that needs labels for two frames of 'val'.")
 
 
-def test_the_answers_of_a_review_overrule_the_label_free_score(registry, monkeypatch):
-    known, _ = registry
-    reviews = {("1", "0"): {"gain": -5.0, "margin": 3.0, "answers": 40.0}}
-    monkeypatch.setattr(promotion, "find_review", lambda *models: reviews[models])
-    said = promotion.promote(Workspace(), None, "street")
-    assert "is not promoted: worse (40 answers of crossfade review). The gain is -5.0 ± 3.0 points" in said
-    assert "champion" not in known
-
-
-def test_a_pair_is_judged_by_its_first_fitted_teacher_or_else_by_a_bundled_model(tmp_path, monkeypatch):
+def test_a_pair_is_judged_by_its_first_fitted_teacher_and_by_no_other(tmp_path, monkeypatch):
     place, params = Workspace(tmp_path), SimpleNamespace(teachers=["unused", "fitted", "later"], networks=["lite0"])
     pair = SimpleNamespace(
         workspace=place, name="street", label_space=None, evaluation=None, source=None, target=None, class_pixels=()
     )
     monkeypatch.setattr(promotion, "judge", lambda *given: Verdict.without_labels(1.0, (given[2],)))
     monkeypatch.setattr(promotion, "load_fitted", lambda folder, _: folder.name)
-    monkeypatch.setattr(promotion.ModelTeacher, "load", Mock(side_effect=[DownloadError("offline"), "bundled"]))
     verdict = promotion.judge_on_pair(pair, params, 0, None, None)
     assert not verdict.deploy
-    assert verdict.reasons == ("no teacher is fitted, and street-dinov2 cannot stand in: offline",)
-    assert promotion.judge_on_pair(pair, params, 0, None, None).reasons == ("bundled", "the teacher is street-dinov2")
+    assert verdict.reasons == ("the project has fitted no teacher to compare the two models with",)
     for name in ("fitted", "later"):
         write_json(place.teacher("street", name, 0) / "teacher.json", {})
     assert promotion.judge_on_pair(pair, params, 0, None, None).reasons == ("fitted.teacher", "the teacher is fitted")

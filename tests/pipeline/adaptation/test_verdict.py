@@ -4,11 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from crossfade.core.files import read_json
+from crossfade.core.files import read_json, write_json
 from crossfade.evaluation.changes import ClassChange, Scores
 from crossfade.pipeline.adaptation.report import Findings, Report
 from crossfade.pipeline.adaptation.verdict import Verdict
-from crossfade.review.estimate import Estimate
 
 pytestmark = pytest.mark.slow
 
@@ -16,10 +15,9 @@ pytestmark = pytest.mark.slow
 @pytest.mark.parametrize(
     ("gain", "words"), [(5.0, "better"), (2.5, "probably better"), (1.0, "no clear difference"), (-4.5, "worse")]
 )
-def test_a_verdict_from_answers_has_points(gain, words):
-    verdict = Verdict.of_review(Estimate(gain, 4.0, 40))
+def test_a_verdict_from_labels_has_points(gain, words):
+    verdict = Verdict(words.removeprefix("probably "), gain, 4.0, ("40 labeled frames",))
     assert (verdict.words, verdict.deploy, verdict.points) == (words, "better" in words, f"{gain:+.1f} ± 4.0")
-    assert "not checked" not in verdict.summary(verdict.deploy)
 
 
 def test_the_flicker_of_a_report_is_shown_only_if_both_models_were_smoothed():
@@ -69,9 +67,15 @@ def test_findings_of_format_2_keep_their_shrunk_classes():
     assert found.verdict.reasons[1] == "shrunk: car (from 10.0% to 2.0%)"
 
 
-def test_the_report_still_has_the_keys_of_format_2(tmp_path):
-    found = findings((0.1, 0.02), None)
-    Report(findings=found, taught="", predictions="a", review=None, kept="adapted").write(tmp_path)
-    written = read_json(tmp_path / "report.json")["findings"]
-    assert ([each["name"] for each in written["shrunk"]], written["other_light"]) == (["crack"], None)
-    assert Report.read(tmp_path).findings.classes == found.classes
+def test_a_report_of_format_3_keeps_the_model_that_its_review_chose(tmp_path):
+    found = findings((0.1, 0.02), None, pretrained=True, left_out=[])
+    stored = found.model_dump(mode="json") | {"shrunk": [{"name": "crack", "shares": [0.1, 0.02]}], "other_light": None}
+    review = {"predictions": "a", "review": {"gain": -5.0, "margin": 3.0, "answers": 40}}
+    write_json(tmp_path / "report.json", {"format": 3, "findings": stored, "taught": "", "kept": "source"} | review)
+    report = Report.read(tmp_path)
+    assert (report.kept, report.findings, report.verdict.checked) == ("source", found, False)
+    assert "The folder holds the control." in report.summary
+    report.write(tmp_path)
+    written = read_json(tmp_path / "report.json")
+    assert {*review, "shrunk", "other_light"}.isdisjoint([*written, *written["findings"]])
+    assert Report.read(tmp_path).findings == found

@@ -7,10 +7,8 @@ const $ = (id) => document.getElementById(id);
 const pictures = new Map();
 const keys = new Map();
 let state = null;
-let mode = null; // `judging`, or `teaching` of teach.js
 let busy = true; // An answer counts only while its point is on the screen.
-let zoom = 2;
-let playing = 0;
+let zoom = 1;
 
 function picture(address) {
   if (!pictures.has(address)) {
@@ -25,7 +23,7 @@ function picture(address) {
 }
 
 function still(point) {
-  return picture(point.pictures[point.center]);
+  return picture(point.picture);
 }
 
 function color(label) {
@@ -51,11 +49,10 @@ function ring(canvas, point, area) {
   }
 }
 
-// The ring marks the point in its own frame only, because the scene moves in the others.
 function draw(image, marked) {
   const [frame, near] = [$("frame"), $("zoom")];
   const [width, height] = [image.naturalWidth, image.naturalHeight];
-  const [x, y, closeness = 1] = mode.focus(width / height);
+  const [x, y, closeness = 1] = teaching.focus(width / height);
   frame.parentElement.style.setProperty("--aspect", width / height);
   frame.height = 900;
   frame.width = Math.round(900 * width / height);
@@ -66,25 +63,13 @@ function draw(image, marked) {
   pen.imageSmoothingQuality = "high";
   const area = [near.width / 2 - x * width * scale, near.height / 2 - y * height * scale, width * scale, height * scale];
   pen.drawImage(image, ...area);
-  mode.paint(frame, [0, 0, frame.width, frame.height], marked);
-  mode.paint(near, area, marked);
-}
-
-async function play() {
-  if (busy || !state.point) return;
-  const [point, turn] = [state.point, ++playing];
-  const images = await Promise.all(point.pictures.map(picture));
-  for (const k of [...images.keys(), point.center]) {
-    if (turn !== playing) return;
-    draw(images[k], k === point.center);
-    await new Promise((wake) => setTimeout(wake, (k === point.center ? 3000 : 1000) / state.rate));
-  }
+  teaching.paint(frame, [0, 0, frame.width, frame.height], marked);
+  teaching.paint(near, area, marked);
 }
 
 async function magnify(step) {
-  if (busy || !state.point) return;
+  if (busy) return;
   zoom = Math.min(ZOOMS.length - 1, Math.max(0, zoom + step));
-  playing++;
   draw(await still(state.point), true);
 }
 
@@ -113,7 +98,7 @@ function addClasses() {
       keys.set(assigned[k], button);
     }
     button.appendChild(document.createElement("span")).textContent = name;
-    button.addEventListener("click", () => mode.answer(first + k));
+    button.addEventListener("click", () => teaching.answer(first + k));
   });
   $("search").hidden &&= assigned.every(Boolean);
 }
@@ -123,40 +108,21 @@ function filterClasses() {
   state.classes.forEach((name, k) => { $("classes").children[k].hidden = !name.toLowerCase().includes(text); });
 }
 
-function showResult() {
-  const { estimate, needed, answers } = state;
-  const missing = state.point ? `${needed} more until the first estimate` : "too few for an estimate";
-  $("result").textContent = estimate ? estimate.sentence : `${answers} answered, ${missing}.`;
-  $("interval").hidden = !estimate;
-  if (!estimate) return;
-  const end = 10 * Math.ceil((Math.abs(estimate.gain) + estimate.margin) / 10 || 1);
-  const percent = (points) => `${50 * points / end}%`;
-  $("range").style.left = percent(end + estimate.gain - estimate.margin);
-  $("range").style.width = percent(2 * estimate.margin);
-  $("gain").style.left = percent(end + estimate.gain);
-  $("least").textContent = `−${end} (worse)`;
-  $("most").textContent = `+${end} (better)`;
-}
-
 async function show(next, finished) {
-  const image = next.point && !finished ? await still(next.point) : null;
+  const image = finished ? null : await still(next.point);
   const first = !state;
-  mode = next.lesson ? teaching : judging;
-  await mode.prepare?.(next);
+  await teaching.prepare(next);
   state = next;
   addClasses();
-  if (first) mode.start();
+  if (first) teaching.start();
   $("asking").hidden = $("unsure").hidden = !image;
   $("actions").hidden = finished;
   $("place").textContent = image ? state.point.place : "";
-  $("question").textContent = image ? mode.question() : finished ? mode.finished : "No points are left.";
-  $("undo").disabled = !state.answers;
-  $("undone").textContent = state.answers ? `Undo “${state.last ?? "can't tell"}”` : "Undo";
+  $("question").textContent = image ? teaching.question() : teaching.finished;
   $("search").value = "";
   filterClasses();
   if (image) draw(image, true);
-  await mode.report();
-  if (image && state.next) still(state.next).catch(fail);
+  await teaching.report();
 }
 
 function fail(error) {
@@ -169,13 +135,12 @@ function fail(error) {
 
 async function send(route, body) {
   busy = true;
-  playing++;
   document.body.setAttribute("aria-busy", true);
   try {
     const response = await fetch(route, body && { method: "POST", body: JSON.stringify(body) });
     if (!response.ok) throw new Error(await response.text());
     await show(await response.json(), route === "finish");
-    $("error").textContent = "Nothing was changed, because the review has gone on in another tab. This page is now up to date.";
+    $("error").textContent = "Nothing was changed, because the lesson has gone on in another tab. This page is now up to date.";
     $("error").hidden = !state.outdated;
   } catch (error) {
     fail(error);
@@ -191,7 +156,7 @@ async function idle() {
 // Returns whether it was done.
 async function act(route, body) {
   if (busy) return false;
-  await send(route, { answers: state.answers, version: state.version, ...mode.request?.(), ...body });
+  await send(route, { version: state.version, frame: state.lesson.frame, ...body });
   return $("error").hidden;
 }
 
@@ -199,23 +164,6 @@ function bind(id, shortcuts, action) {
   $(id).addEventListener("click", action);
   for (const key of shortcuts) keys.set(key, $(id));
 }
-
-const judging = {
-  finished: "The review is finished. You can close this tab.",
-  focus: () => [state.point.x, state.point.y],
-  question: () => "What is at the center of the ring?",
-  paint: (canvas, area, marked) => marked && ring(canvas, judging.focus(), area),
-  report: showResult,
-
-  start() {
-    bind("play", [" "], () => play().catch(fail));
-    for (const id of ["frame", "zoom"]) $(id).addEventListener("click", () => $("play").click());
-  },
-
-  answer(label) {
-    if (state.point) act("answer", { point: state.point.id, label });
-  },
-};
 
 function searchKey(event) {
   if (event.key === "Enter") {
@@ -227,12 +175,12 @@ function searchKey(event) {
 
 bind("closer", ["+", "="], () => magnify(1));
 bind("farther", ["-"], () => magnify(-1));
-bind("unsure", ["0", "?"], () => mode?.answer(null));
+bind("unsure", ["0", "?"], () => state && teaching.answer(null));
 bind("undo", ["backspace", "control+z"], () => idle().then(() => unselect(1) || act("undo")));
 bind("finish", ["escape"], () => act("finish"));
 $("search").addEventListener("input", filterClasses);
 
-// After a click with the mouse, Space must play the video and not press that button again.
+// After a click with the mouse, Space must switch the overlay and not press that button again.
 document.addEventListener("click", (event) => { if (event.detail) event.target.closest("button")?.blur(); });
 document.addEventListener("keydown", (event) => {
   if (event.altKey || event.target === $("new")) return;

@@ -1,4 +1,4 @@
-// How a person selects regions, points and lines in a frame of `crossfade review --teach`.
+// How a person selects regions, points and lines in a frame of `crossfade review`.
 //
 // A selection has `corners`, and `choices` from the smallest to the largest, of which one is `chosen`. The first choice
 // is null, which stands for the bare point or line.

@@ -1,4 +1,4 @@
-// What `crossfade review --teach` adds to the page of review.js: overlays, all frames, and the marks of answers.
+// What the page of review.js shows of a lesson: overlays, all frames, and the marks of answers.
 "use strict";
 
 const OPACITY = 0.35;
@@ -96,7 +96,7 @@ function showUndo() {
 
 // One wrong answer about a large region can turn a whole class into another.
 function showEffect() {
-  const { effect, used } = state.lesson; // The answers of reviews are used too.
+  const { effect, used } = state.lesson;
   const last = effect && state.last ? ` The last one changed ${(100 * effect.share).toFixed(1)}% of all pixels.` : "";
   $("result").textContent = `${used || "No"} ${used > 1 ? "answers correct" : "answer corrects"} the teacher.${last}`;
   $("large").hidden = !effect?.changed;
@@ -139,7 +139,6 @@ async function moveOn() {
 
 const teaching = {
   finished: "The lesson is finished, and the terminal shows what follows. You can close this tab.",
-  request: () => ({ frame: state.lesson.frame }),
 
   // The enlarged view shows a region whole, with some of its surroundings.
   focus(aspect) {
@@ -154,13 +153,10 @@ const teaching = {
     const { corners, chosen } = toName().at(-1);
     if (selected.length > 1) return `What are these ${selected.length} yellow marks?`;
     if (chosen) return "What is inside the yellow outline?";
-    return corners.length > 1 ? "What is under the line?" : judging.question();
+    return corners.length > 1 ? "What is under the line?" : "What is at the center of the ring?";
   },
 
   start() {
-    document.body.className = "teaching";
-    document.title = "Teach · crossfade";
-    zoom = 1;
     addFrames();
     listenToPointer();
     const shift = (step) => look((state.lesson.frame + step + state.lesson.pictures.length) % state.lesson.pictures.length);
