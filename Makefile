@@ -19,7 +19,7 @@ MARKS = not cluster
 PROJECT = $(dir $(firstword $(wildcard mlflow.db demo/project/mlflow.db) .))
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo camvid quick test slow weights lowest crash cluster golden lint docs model bench ui clean repository offline
+.PHONY: help install demo camvid quick test slow weights lowest crash cluster golden lint tables docs model bench ui clean repository offline
 
 help:   ## list the targets
 	@sed -n 's/^\([a-z]*\):[^#]*##/\1/p' Makefile | awk '{ name = $$1; $$1 = ""; printf "make %-8s%s\n", name, $$0 }'
@@ -63,6 +63,9 @@ golden: $(READY)   ## write the results again that tests compare with, after a n
 
 lint: $(READY)   ## check style, layers and types
 	ruff check . && ruff format --check . && lint-imports --no-logo && mypy
+
+tables: $(READY)   ## write the manual's tables of keys and flags again, after one was added, changed or explained anew
+	python docs/tables.py
 
 docs: $(READY)   ## build the documentation site: site/index.html
 	NO_MKDOCS_2_WARNING=1 mkdocs build --strict

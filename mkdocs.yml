@@ -36,12 +36,11 @@ plugins:
             show_root_heading: true
             show_root_full_path: true
             show_source: false
-            show_submodules: true
             separate_signature: true
             show_signature_annotations: true
             members_order: source
             filters: ["!^_"]
-            heading_level: 2
+            heading_level: 3
 
 markdown_extensions:
   - admonition
@@ -95,6 +94,7 @@ nav:
       - reference/adapt.md
       - reference/loading.md
       - reference/prediction.md
+      - reference/metrics.md
       - reference/machines.md
       - reference/environment.md
       - Kubernetes and servers: servers.md
@@ -105,16 +105,15 @@ nav:
           - methods/self-training.md
           - methods/video-networks.md
       - Options:
-          - Experiments: reference/training.md
-          - Data sets: reference/datasets.md
-          - Networks: reference/models.md
-          - Methods: reference/methods.md
-          - Teachers: reference/teachers.md
+          - Experiments: reference/options/experiments.md
+          - Data sets: reference/options/data-sets.md
+          - Networks: reference/options/networks.md
+          - Temporal modules: reference/options/temporal-modules.md
+          - Methods: reference/options/methods.md
+          - Teachers: reference/options/teachers.md
       - Python:
-          - Public API: reference/api.md
-          - Base classes: reference/extensions.md
-          - Losses: reference/losses.md
-          - Metrics: reference/metrics.md
+          - crossfade: reference/api.md
+          - crossfade.extend: reference/extensions.md
   - Development:
       - Contributing: contributing.md
       - Benchmarks: benchmarks.md

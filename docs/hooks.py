@@ -1,13 +1,11 @@
-"""Hooks of mkdocs: pages that are made from a file of the project or from the parser, so that nothing is said twice."""
+"""Hooks of mkdocs: pages that are made from a file of the project, so that nothing is said twice."""
 
 import gc
-import os
 import re
 from pathlib import Path
 from typing import Any
 
 PROJECT = Path(__file__).parents[1]
-COMMAND_LINE = "<!-- command line -->"
 FILE = re.compile(r"<!-- ([\w/]+\.md) -->")
 PAGES = {
     "CONTRIBUTING.md": "contributing.md",
@@ -23,13 +21,13 @@ gc.set_threshold(50_000)  # the search for cyclic garbage would slow the build d
 
 
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
-    """Rank pages in the search, and replace the marks of a file and of the command line by their content."""
+    """Rank pages in the search, and replace the mark of a file by its content."""
     reference = page.file.src_uri.startswith("reference/")
     page.meta["search"] = {"boost": 0.3 if reference else 2}  # explanations before signatures
     markdown = FILE.sub(lambda mark: _as_page((PROJECT / mark[1]).read_text("utf-8")), markdown)
     for file, name in PAGES.items():
         markdown = markdown.replace(f"../{file}", name).replace(f"]({file}", f"]({name}")
-    return markdown.replace(COMMAND_LINE, _command_line()) if COMMAND_LINE in markdown else markdown
+    return markdown
 
 
 def _as_page(text: str) -> str:
@@ -43,11 +41,3 @@ def on_post_page(output: str, **_: Any) -> str:
     return output.replace(
         'data-md-component="search" role="dialog"', 'data-md-component="search" role="dialog" aria-label="Search"'
     )
-
-
-def _command_line() -> str:
-    """The help of each verb, as `crossfade VERB --help` prints it on a terminal of 100 columns."""
-    from crossfade.cli.main import VERBS, verb_parser
-
-    os.environ["COLUMNS"] = "100"
-    return "\n\n".join(f"## {name}\n\n```text\n{verb_parser(name).format_help()}```" for name in VERBS)

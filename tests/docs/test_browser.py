@@ -30,7 +30,7 @@ PAGES = (
     "results.html",
     "reference/command-line.html",
     "reference/concepts.html",
-    "reference/metrics.html",
+    "reference/extensions.html",
     "contributing.html",
 )
 PLAYS = """video => new Promise(resolve => {

@@ -67,12 +67,6 @@ def test_no_page_loads_from_another_server(site, pages):
     assert "@import" not in styles
 
 
-def test_the_command_line_page_shows_every_verb(pages, site):
-    from crossfade.cli.main import VERBS
-
-    assert set(VERBS) <= pages[site / "reference/command-line.html"].ids
-
-
 def test_the_search_index_finds_a_method(site):
     assert "masked image consistency" in (site / "search/search_index.json").read_text().lower()
 

@@ -1,20 +1,15 @@
 """The tables of the manual name what exists, and leave nothing out."""
 
 import re
+import tomllib
 from pathlib import Path
 from statistics import median
 
-import pytest
-
 from crossfade.datasets import DATASETS
-from crossfade.media.optical_flow.config import OpticalFlowConfig
 from crossfade.methods import METHODS
-from crossfade.models.config import EncoderArguments
 from crossfade.models.pretrained import IMPORTERS
 from crossfade.pipeline.config.experiments import experiment_names, experiment_text
-from crossfade.pipeline.config.schema import Continued, Network, Pair, Params, Pretraining, Recipe, check_params
-from crossfade.training.config import TrainingConfig
-from crossfade.training.optim import OptimizerConfig
+from crossfade.pipeline.config.schema import check_params
 
 DOCS = Path(__file__).parents[2] / "docs"
 
@@ -29,21 +24,6 @@ def rows(page: str, heading: str, skip: int = 2) -> list[list[str]]:
 def names(text: str) -> list[str]:
     """What stands in backticks, outside of code blocks."""
     return re.findall(r"`([^`]+)`", re.sub(r"```.*?```", "", text, flags=re.DOTALL))
-
-
-@pytest.mark.parametrize(
-    "models",
-    [
-        (Params, Pair),
-        (OpticalFlowConfig,),
-        (Network, EncoderArguments),
-        (Pretraining, TrainingConfig, OptimizerConfig),
-        (Recipe, Continued),
-    ],
-)
-def test_every_key_of_params_yaml_is_explained(models):
-    explained = set(names((DOCS / "reference/params.md").read_text()))
-    assert {key for model in models for key in model.model_fields} - explained == set()
 
 
 def test_every_experiment_is_listed_once():
@@ -92,8 +72,9 @@ def test_environment_variables_are_read():
     assert ours == set(re.findall(r'"(CROSSFADE_[A-Z0-9_]+)"', code))
 
 
-def test_the_layers_are_all_packages_of_the_library():
-    block = re.search(r"```text\ncli, (.*?)```", (DOCS.parent / "CONTRIBUTING.md").read_text(), flags=re.DOTALL)[1]
-    layers = set(re.findall(r"\w+", block)) - {"stages"}
-    known = {path.stem for path in (DOCS.parent / "crossfade").iterdir() if path.suffix in ("", ".py")}
-    assert layers | {"cli", "__init__", "__pycache__"} == known | {"__pycache__"}
+def test_the_layers_are_listed_in_their_order():
+    (contract, *_) = tomllib.loads((DOCS.parent / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
+    layers = [name for layer in contract["layers"] for name in layer.split(" | ")]
+    packages = [name for name in layers if (DOCS.parent / "crossfade" / name).is_dir()]
+    listed = re.findall(r"^\| `(\w+)` \|", (DOCS.parent / "CONTRIBUTING.md").read_text(), flags=re.MULTILINE)
+    assert [name for name in listed if name in packages] == packages[::-1]
