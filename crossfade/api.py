@@ -1,4 +1,4 @@
-"""The public API; every name here is also an attribute of `crossfade`, which imports it on first use.
+"""The functions that load, run, adapt and score a model.
 
 Examples use the model `tiny-random`, which has random weights, and the built-in pair of rendered street videos.
 """
@@ -22,9 +22,7 @@ from crossfade.core.files import expanded
 from crossfade.core.validation import validated
 from crossfade.data.dataset import Domain
 from crossfade.data.rest import rest_class
-from crossfade.datasets import DATASETS
 from crossfade.evaluation import evaluator
-from crossfade.evaluation.metrics import METRICS
 from crossfade.evaluation.result import Evaluation
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.inference.inputs import find_inputs, open_inputs
@@ -35,47 +33,18 @@ from crossfade.inference.serving import ServedModel
 from crossfade.inference.stream import Segmenter, live_predictions
 from crossfade.media.video.addresses import parse_input, parse_output
 from crossfade.media.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
-from crossfade.methods import METHODS, build_method
-from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.third_party import OwnModel
 from crossfade.models.settings_summary import assumptions, understood
 from crossfade.models.third_party import own_model
 from crossfade.models.video_network import VideoNetwork
-from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.evaluate import score_model
 from crossfade.pipeline.named_models import load_named_model
-from crossfade.pipeline.workspace import Workspace
-from crossfade.teachers import TEACHERS
 from crossfade.teachers.config import TeacherOptions
-from crossfade.training.config import Runtime, TrainingConfig
-from crossfade.training.trainer import Trainer
+from crossfade.training.config import Runtime
 
 if TYPE_CHECKING:
-    from crossfade.pipeline.adaptation.adapt import Adapted
-
-__all__ = [
-    "DATASETS",
-    "FRAME_MODELS",
-    "METHODS",
-    "METRICS",
-    "TEACHERS",
-    "TEMPORAL_MODULES",
-    "AdaptedModel",
-    "DomainPair",
-    "Evaluation",
-    "Model",
-    "PredictedFrame",
-    "Trainer",
-    "TrainingConfig",
-    "Workspace",
-    "adapt",
-    "build_method",
-    "describe",
-    "evaluate",
-    "load_model",
-    "predict",
-]
+    from crossfade.pipeline.adaptation.deliver import Adapted
 
 
 Videos = str | Path | Sequence[str | Path]
@@ -421,6 +390,7 @@ class _AdaptOptions(TypedDict, total=False):
     budget: str | None
     flip: bool | None
     distill: bool | None
+    memory: bool | None
 
 
 @overload
@@ -461,6 +431,7 @@ def adapt(
     budget: str | None = None,
     flip: bool | None = None,
     distill: bool | None = None,
+    memory: bool | None = None,
 ) -> AdaptedModel[Any]:
     """Adapt a model to unlabeled videos and estimate whether that made it better, or make one from class names.
 
@@ -472,31 +443,32 @@ def adapt(
         videos: a file, folder or pattern, or several.
         classes: without a model, the classes to learn, each as "fish", "fish = shark, ray" (with synonyms) or
             "weed: small wild plants" (with a description); or a file that lists them.
-        out: the folder for the adapted model, in the format that the model came in, and for a page about it. Called
-            again with the same arguments, an interrupted adaptation resumes; with other videos, it goes on from there.
+        out: the folder for the adapted model, in the format that the model came in, and for a page about it. It is
+            a project too. Called again, an interrupted adaptation resumes; with other videos, it goes on from there.
         minutes: scales the training steps by `minutes / 3`; it is not the time that the call takes. A head on a frozen
-            DINOv2 never gets fewer steps, and lite0 or a model of one's own gets at most those that fit into this time.
+            DINOv2 never gets fewer steps.
         seed: the random seed.
         device: a torch device; None: a GPU if there is one.
         force: keep the adapted weights even if they are not clearly better.
-        steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
+        steps: the number of training steps, in place of `minutes`.
         teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
-            teacher; None: DINOv2-base for streets, and otherwise DINOv2-small.
+            teacher; None: DINOv2-base for a street model, and otherwise DINOv2-small.
         source: a folder of labeled images in the same classes, which the teacher learns from and which are mixed
-            into the training, or "none"; None: synthetic street scenes, if they show all of these classes. Several
-            folders are joined by their class names.
+            into the training; "rendered-streets" for synthetic street scenes; or "none". Several folders are joined by
+            their class names.
         labels: a folder of label images, or the export of a labeling tool, for some frames of the videos; or
             several. They join the earlier labels of `out`, which "none" drops.
         table: the label mapping of `labels`, or else of `source`: a class list or the name of a built-in mapping;
             None: the class list in their folder, or else the model's ids.
-        student: "dinov2-small" (a head on that frozen encoder), "dinov2-detail" (also a branch on the pixels, which
-            learns from `source`), "dinov2-tuned" (the same with an encoder that learns) or "lite0"; None: a copy of
-            the model, and if there is none, "dinov2-tuned" with a source and "dinov2-small" with classes alone.
+        student: "dinov2-small" (a head on that frozen encoder), "dinov2-tuned" (an encoder that learns, and a branch on
+            the pixels; it needs `source`) or "lite0"; None: a copy of the model, and if there is none, "dinov2-tuned"
+            with a source and "dinov2-small" with classes alone.
         budget: "laptop", or "gpu" for more frames, more steps and a larger encoder; None: that of the last adaptation
             in `out`, or else that of the device.
         flip: whether frames may be flipped horizontally; None: unless the name of a class has a side, as "left line".
         distill: also train a small, fast network on the adapted model's masks, into `models/distilled` of `out`; None:
             as in the last adaptation there.
+        memory: the same for `models/memory`, a student on DINOv2 that reuses earlier frames of a video.
 
     Returns:
         The model with new weights, and a report. A new student is a `Model`, also if a module was given.
@@ -536,7 +508,7 @@ def adapt(
         paths, expanded(out), minutes, seed, Runtime(device=device), force=force, model=start,
         steps=steps, teacher=teacher, source=source, labels=labels,
         model_options=given if start is None else None, table=None if table is None else str(table), student=student,
-        budget=budget, flip=flip, distill=distill,
+        budget=budget, flip=flip, distill=distill, memory=memory,
     )  # fmt: skip
     frame = report.loaded.network.frame
     is_module = isinstance(model, nn.Module) and isinstance(frame, OwnModel)

@@ -16,17 +16,18 @@ from crossfade.cli.options import (
     one_of,
     runtime_of,
 )
-from crossfade.core.cores import spin_on_idle_cores
 from crossfade.pipeline.config.students import STUDENTS
 
 if TYPE_CHECKING:
-    from crossfade.pipeline.adaptation.adapt import Adapted
+    from crossfade.pipeline.adaptation.deliver import Adapted
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade adapt`."""
     parser.add_argument("videos", nargs="+", metavar="VIDEO", help="video files, or folders of videos or frames")
-    parser.add_argument("--out", type=a_path, required=True, metavar="DIR", help="the model folder to write")
+    parser.add_argument(
+        "--out", type=a_path, required=True, metavar="DIR", help="the model folder to write, which is a project too"
+    )
     parser.add_argument(
         "--model",
         help="the source model; default: street-lite0, none with --classes, trained on --source if that is given",
@@ -35,13 +36,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--student",
         type=one_of(*STUDENTS),
-        help="dinov2-tuned (default with --source), dinov2-detail, dinov2-small (with --classes) or lite0",
+        help="dinov2-tuned (default with --source), dinov2-small (with --classes) or lite0",
     )
     parser.add_argument(
         "--minutes",
         type=above_zero,
         default=3.0,
-        help="scales the steps; a time limit only for lite0's or your model's training; default: 3",
+        help="scales the steps by MINUTES / 3, and is no time limit; default: 3",
     )
     parser.add_argument("--steps", type=at_least(1), help="the steps of each training, in place of --minutes")
     add_budget(parser, "that of the last adaptation in --out, or of this machine")
@@ -52,7 +53,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--source",
         action="append",
         metavar="DIR",
-        help="your labeled source images (repeat it for more), or none; default: rendered streets, if they fit",
+        help="your labeled source images (repeat it for more), rendered-streets, or none",
     )
     parser.add_argument(
         "--labels",
@@ -68,6 +69,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--distill", action=argparse.BooleanOptionalAction, help="also train a small, fast network on the model's masks"
     )
+    parser.add_argument(
+        "--memory", action=argparse.BooleanOptionalAction, help="also train a memory: faster on video, less accurate"
+    )
     parser.add_argument("--seed", type=at_least(0), default=0, help="the random seed; default: 0")
     parser.add_argument("--force", action="store_true", help="keep the adapted model even if it seems worse")
     add_runtime(parser)
@@ -75,7 +79,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Adapt, write the model folder and a page about it, and print which model it holds, why, and what changed."""
-    spin_on_idle_cores()
     from crossfade.pipeline.adaptation.adapt import adapt_footage
 
     result = adapt_footage(
@@ -97,6 +100,7 @@ def main(options: argparse.Namespace) -> int:
         budget=options.budget,
         flip=options.flip,
         distill=options.distill,
+        memory=options.memory,
     )
     print_result(result)
     return 0
@@ -121,11 +125,12 @@ def print_result(result: "Adapted") -> None:
     print(f"model:         {result.model}")
     if result.distilled is not None:
         print(f"the fast one:  {result.distilled}")
+    if result.memory is not None:
+        print(f"with a memory: {result.memory}")
     if (previous := model_folder(result.model, "previous")).is_dir():
         print(f"the last one:  {previous}")
     print(f"report:        {result.page}")
     print(f"settings:      {result.model / FILE}")
-    print(f"check it:      crossfade review {quote(str(result.model))}")
-    print(f"correct it:    crossfade review {quote(str(result.model))} --teach")
+    print(f"correct it:    crossfade review {quote(str(result.model))}")
     print(f"label frames:  crossfade pick {quote(str(result.model))} --frames 4 --out picked   (then adapt --labels)")
     print(f"use it:        crossfade predict VIDEO --model {quote(str(result.model))} --out overlay.mp4")

@@ -20,7 +20,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--from", type=a_path, dest="result", metavar="RESULT", help="take the recipe and data of a result of adapt"
     )
     own = parser.add_argument_group("data of your own, in place of --experiment")
-    own.add_argument("--source", type=a_path, action="append", metavar="DIR", help="labeled images; repeat it for more")
+    own.add_argument(
+        "--source",
+        type=a_path,
+        action="append",
+        metavar="DIR",
+        help="labeled images, or also rendered-streets; repeat it for more",
+    )
     own.add_argument(
         "--target", type=a_path, action=Single, metavar="DIR", help="images or videos to adapt to, which need no labels"
     )
@@ -41,8 +47,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     own.add_argument(
         "--target-classes", metavar="FILE", help="the target's label mapping, if its ids differ from the source's"
     )
-    own.add_argument("--lean", action="store_true", help="the default recipe, its control and, for video, its memory")
-    own.add_argument("--distill", action="store_true", help="add a recipe that distills it into a small, fast network")
+    own.add_argument("--lean", action="store_true", help="only the recipes `adapted` and `control`")
+    own.add_argument(
+        "--distill", action="store_true", help="add `distilled`, a small, fast network that learns from it"
+    )
+    own.add_argument("--memory", action="store_true", help="add `memory`, which is faster on video and less accurate")
     add_budget(own, "laptop")
 
 
@@ -57,9 +66,9 @@ def main(options: argparse.Namespace) -> int:
     name, text, paths, own = options.experiment, None, Paths(), None
     if _uses_own_data(options):
         own = _plan(options)
-        text, paths = own.text, {key: within_project(entry, options.folder) for key, entry in own.paths.items()}
+        text, paths = own.plan.text, {key: within_project(each, options.folder) for key, each in own.plan.paths.items()}
     if options.result is not None:
-        from crossfade.pipeline.adaptation.params import project_from
+        from crossfade.pipeline.adaptation.project import project_from
 
         files = project_from(options.result, options.folder)
     else:
@@ -86,15 +95,21 @@ def main(options: argparse.Namespace) -> int:
 
 def _plan(options: argparse.Namespace) -> "Experiment":
     """Plan the experiment for the user's own data, check the labels, and print what was found."""
+    from crossfade.datasets.given_labels import STREETS, names_streets, paths_of
+    from crossfade.datasets.inspection import Side
     from crossfade.evaluation.label_check import check_domains
-    from crossfade.pipeline.adaptation.init_experiment import Side, plan_experiment
+    from crossfade.pipeline.adaptation.init_experiment import plan_experiment
+    from crossfade.pipeline.config.students import BUDGETS
     from crossfade.pipeline.named_models import load_named_model
 
     labels: Path | Literal[False] | None = False if str(options.target_labels) == "none" else options.target_labels
-    first, *more = {each.resolve(): each for each in options.source}.values()
+    if not (folders := {each.resolve(): each for each in paths_of(options.source)}):
+        raise UserError(f"--source names no folder: give one, or for {STREETS} alone, --experiment footage")
+    first, *more = folders.values()
     source = Side(first, options.source_labels, more_roots=more)
     target = Side(options.target, labels, options.target_classes, options.labels)
-    own = plan_experiment(source, target, options.classes, options.budget == "gpu", options.lean, options.distill)
+    extras = {"distill": options.distill, "memory": options.memory, "streets": names_streets(options.source)}
+    own = plan_experiment(source, target, options.classes, options.budget or BUDGETS[0], options.lean, **extras)
     said = [*own.sentences]
     if own.street_space is not None:
         said += check_domains(load_named_model("street-lite0"), own.street_space, own.source, own.assumed_target)
@@ -107,7 +122,7 @@ def _uses_own_data(options: argparse.Namespace) -> bool:
     from crossfade.pipeline.config.experiments import DEFAULT
 
     keys = ("source", "target", "classes", "source_labels", "target_labels", "target_classes", "labels", "budget")
-    given = options.lean or options.distill or any(getattr(options, key) for key in keys)
+    given = options.lean or options.distill or options.memory or any(getattr(options, key) for key in keys)
     if options.result is not None and (given or options.experiment != DEFAULT):
         raise UserError(
             "--from takes all from the result: leave out the other options, and edit params.yaml afterwards"

@@ -23,6 +23,8 @@ _log = logging.getLogger(__name__)
 
 NONE = "none"
 """What `--source` and `--labels` take in place of a path, to drop those before it."""
+STREETS = "rendered-streets"
+"""What `--source` takes in place of a path, for the street scenes of crossfade's renderer."""
 
 Places = str | Path | Sequence[str | Path] | None
 """The value of such an option."""
@@ -30,10 +32,19 @@ Places = str | Path | Sequence[str | Path] | None
 
 def paths_of(places: Places) -> list[Path]:
     """List the paths behind the last `NONE`."""
-    paths: list[Path] = []
+    return [expanded(each) for each in _in_force(places) if str(each) != STREETS]
+
+
+def names_streets(places: Places) -> bool:
+    """Tell whether `STREETS` stands behind the last `NONE`."""
+    return STREETS in map(str, _in_force(places))
+
+
+def _in_force(places: Places) -> list[str | Path]:
+    kept: list[str | Path] = []
     for each in _as_list(places):
-        paths = [] if str(each) == NONE else [*paths, expanded(each)]
-    return paths
+        kept = [] if str(each) == NONE else [*kept, each]
+    return kept
 
 
 def _as_list(places: Places) -> Sequence[str | Path]:

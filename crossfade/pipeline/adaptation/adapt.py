@@ -1,18 +1,13 @@
 """Adapt a model to videos of the user, or make one from class names, without labels (`crossfade adapt`).
 
-It writes a params.yaml and runs its stages without DVC: a teacher on DINOv2 labels some frames, and a student learns
-from them, with the source mixed in so that it does not forget. The student is a copy of the source model, or a new
-network. If it is pretrained on the source and no model was given, it is then the source model itself. The result keeps
-both models, and `crossfade.pipeline.adaptation.report` decides which of them the folder loads as.
+It plans a project in the result's folder, as `crossfade init` does, runs its stages in this process, and delivers the
+adapted model on top of that folder.
 """
 
 import logging
-import math
-import os
 import shlex
-import shutil
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from contextlib import chdir
 from pathlib import Path
 from typing import Any
 
@@ -20,26 +15,22 @@ import torch
 
 from crossfade.core.device import choose_device
 from crossfade.core.errors import UserError, unknown_name
-from crossfade.core.files import expanded, read_json
+from crossfade.core.files import expanded
 from crossfade.core.progress import readable
 from crossfade.core.results import locked
-from crossfade.core.yaml_files import FILE as PARAMS
-from crossfade.data.dataset import fitted_size
 from crossfade.data.flips import describe_flips
-from crossfade.data.labels_apart import labeled_elsewhere
+from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import open_videos
-from crossfade.datasets.footage.index import SELECTION
-from crossfade.datasets.given_labels import GivenLabels, Places, paths_of
-from crossfade.evaluation.report.page import PictureRow
-from crossfade.evaluation.tradeoff import Tradeoff
+from crossfade.datasets.given_labels import STREETS, GivenLabels, Places, names_streets, paths_of
+from crossfade.datasets.source_folder import source_config
 from crossfade.labels.classes.formats.typed import as_typed
 from crossfade.labels.overview import SHEET
 from crossfade.media.folders import is_hidden
 from crossfade.media.video.addresses import is_address
 from crossfade.media.video.sizes import usual_shape
-from crossfade.models.checkpoint_io import DESCRIPTION, Model, read_description
+from crossfade.models.checkpoint_io import DESCRIPTION, Model
 from crossfade.models.frozen.precision import Precision
-from crossfade.pipeline.adaptation.answered import answers_with_pictures, learned, locate_answers
+from crossfade.pipeline.adaptation.answered import answers_with_pictures, warn_of_lost_answers
 from crossfade.pipeline.adaptation.arguments import (
     DATA,
     flat,
@@ -49,85 +40,30 @@ from crossfade.pipeline.adaptation.arguments import (
     recorded_labels,
     with_recorded,
 )
-from crossfade.pipeline.adaptation.compare import compare, encoding_ahead, log_findings
-from crossfade.pipeline.adaptation.config import RECIPE
-from crossfade.pipeline.adaptation.footage import with_earlier_videos, write_history
-from crossfade.pipeline.adaptation.forecast import Forecast
-from crossfade.pipeline.adaptation.label_check import check_labels, source_labels
-from crossfade.pipeline.adaptation.layout import HISTORY, PAGE, VIDEO, model_folder
-from crossfade.pipeline.adaptation.layout import WORK as WORK
-from crossfade.pipeline.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
-from crossfade.pipeline.adaptation.params import SETTINGS, write_settings
-from crossfade.pipeline.adaptation.result import is_result, replacing_result, write_result
-from crossfade.pipeline.adaptation.settings import DEFAULT_MINUTES as DEFAULT_MINUTES
-from crossfade.pipeline.adaptation.settings import Given, resolve, size_notes, with_final_steps
-from crossfade.pipeline.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
-from crossfade.pipeline.adaptation.start import Start, started_from_default
-from crossfade.pipeline.adaptation.steps import Work
-from crossfade.pipeline.adaptation.verdict import Verdict
-from crossfade.pipeline.adaptation.write import (
-    as_adapted,
-    as_pretrained,
-    keep_previous,
-    write_distilled,
-    write_models,
-    write_teacher,
-)
-from crossfade.pipeline.config.students import BUDGETS
-from crossfade.pipeline.teach import as_inputs
-from crossfade.review.predictions import PREDICTIONS, Predictions
-from crossfade.teachers.answers.file import ANSWERS, added_classes, mark_taught, read_answers, write_answers
+from crossfade.pipeline.adaptation.deliver import Adapted, deliver
+from crossfade.pipeline.adaptation.footage import record_videos, with_earlier_videos, write_history
+from crossfade.pipeline.adaptation.given import DEFAULT_MINUTES, Given
+from crossfade.pipeline.adaptation.label_check import check_labels
+from crossfade.pipeline.adaptation.layout import HISTORY, WORK, Parts
+from crossfade.pipeline.adaptation.page import copy_preview, write_first_look
+from crossfade.pipeline.adaptation.plan import make_plan
+from crossfade.pipeline.adaptation.project import Project, write_project
+from crossfade.pipeline.adaptation.result import is_result
+from crossfade.pipeline.adaptation.start import DEFAULT_MODEL, Start, started_from_default
+from crossfade.pipeline.config.students import BUDGETS, CONTROL, PAIR, TEACHER
+from crossfade.pipeline.in_process import run_stages
+from crossfade.pipeline.named_models import load_named_model
+from crossfade.pipeline.teach import located_answers
+from crossfade.teachers.answers.file import ANSWERS, added_classes, read_answers, write_answers
 from crossfade.teachers.config import TeacherOptions
 from crossfade.training.config import Runtime
 
 _log = logging.getLogger(__name__)
 
-NOT_OF_THE_MODEL = ("minutes", "steps", "model", "teacher", "student", "flip", "distill")
+NOT_OF_THE_MODEL = ("minutes", "steps", "model", "teacher", "student", "flip", "distill", "memory")
 """The arguments that `crossfade.load_model` does not take, besides the labels."""
-RECIPES = (RECIPE,)
-"""The key of `Adapted.verdicts`, unless the student is the one on DINOv2."""
 GPU_BYTES_IN_16_BITS, GPU_BYTES_IN_FLOAT32 = 6 * 10**9, 10 * 10**9
-"""The free memory for the budget `gpu`: 1.5 times its weights and its `step_bytes`, which are a lower bound."""
-
-
-@dataclass(frozen=True)
-class Adapted:
-    """The result of an adaptation.
-
-    Attributes:
-        model: the model folder; it holds the adapted model, unless the verdict is against that one.
-        page: index.html, with the reasons, the video and the classes' shares.
-        video: the first video before and after the adaptation, side by side; only after it if the source model was
-            trained here.
-        recipe: the recipe of the adapted model.
-        deployed: whether `model` holds it.
-        verdicts: recipe → how its model compares with the source model.
-        shares: class → its share of the pixels of the first video before and after, in [0, 1]; before is 0 without a
-            source model. If that was trained here, they are those of the held-out frames.
-        loaded: the model of the folder, as `crossfade.load_model` returns it.
-        without_source_model: the summary of an adaptation that had only classes; otherwise empty.
-        beside_pretrained: the summary if the source model was trained here; otherwise empty.
-        distilled: the folder of the small model, if one was asked for.
-        tradeoff: how that compares with the adapted model.
-    """
-
-    model: Path
-    page: Path
-    video: Path
-    recipe: str
-    deployed: bool
-    verdicts: Mapping[str, Verdict]
-    shares: Mapping[str, tuple[float, float]]
-    loaded: Model
-    without_source_model: str = ""
-    beside_pretrained: str = ""
-    distilled: Path | None = field(default=None, repr=False)
-    tradeoff: Tradeoff | None = field(default=None, repr=False)
-
-    @property
-    def summary(self) -> str:
-        """Which model the folder holds and why, in a sentence."""
-        return self.without_source_model or self.beside_pretrained or self.verdicts[self.recipe].summary(self.deployed)
+"""The free memory for the budget `gpu`: 1.5 times what its weights and one step need at least."""
 
 
 def adapt_footage(
@@ -151,6 +87,7 @@ def adapt_footage(
     budget: str | None = None,
     flip: bool | None = None,
     distill: bool | None = None,
+    memory: bool | None = None,
 ) -> Adapted:
     """Adapt a model to videos and write it, with a page and a before/after video, to a folder.
 
@@ -161,23 +98,13 @@ def adapt_footage(
     model takes all arguments that it lacks from the last one.
 
     Args:
-        videos: videos, photos, folders or patterns; they need no labels.
-        out: the model folder, new or empty, or one of an earlier call, which is then resumed or updated.
-        minutes: scales the training, as in `crossfade.adapt`; it is not the time that the call takes.
-        seed: determines everything random.
         runtime: where and how the trainings run.
         workers: processes that render and read data; their number changes no result.
-        force: keep the adapted model even if the verdict is against it.
-        model: the source model: a name or folder as for `crossfade.load_model`, or what that returns; None:
-            `street-lite0`, or none if there are `classes`, or with a `source` the student after its pretraining. A
-            model of one's own is written in the format of its library.
-        classes: without a model, the classes to learn, as in `crossfade.adapt`; with the name or folder of a model of
-            one's own, the names of its classes.
-        steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
-        teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
-            teacher; None: DINOv2-base for streets, and otherwise DINOv2-small.
+        model: a name or folder as for `crossfade.load_model`, or what that returns.
+        classes: as in `crossfade.adapt`; with the name or folder of a model of one's own, the names of its classes.
         model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.
-        source, labels, table, student, budget, flip, distill: as in `crossfade.adapt`.
+        videos, out, minutes, seed, force, steps, teacher, source, labels, table, student, budget, flip, distill,
+            memory: as in `crossfade.adapt`.
 
     Raises:
         UserError: a video cannot be read, `out` holds something else or another process works in it, there is too
@@ -187,115 +114,67 @@ def adapt_footage(
     typed = {
         "minutes": None if minutes == DEFAULT_MINUTES else minutes, "steps": steps, "model": model, "classes": classes,
         "model_options": model_options, "teacher": teacher, "source": source, "labels": labels, "table": table,
-        "student": student, "flip": flip, "distill": distill,
+        "student": student, "flip": flip, "distill": distill, "memory": memory,
     }  # fmt: skip
     earlier, values, data = _going_on(out, flat(typed))
     data = data.with_options(source, labels, table)
-    minutes, steps = values.get("minutes", DEFAULT_MINUTES), values.get("steps")
-    start = _start(values, earlier or out, is_mapped=any(each.table for each in data.source))
+    start = _start(values, last := earlier or out, is_mapped=any(each.table for each in data.source))
     _check_classes(out, start, values)
+    cache = Parts.of(last).cache
     patterns = [video if is_address(str(video)) else str(expanded(video).absolute()) for video in videos]
-    patterns, batches = with_earlier_videos(patterns, earlier or out)
+    patterns, batches = with_earlier_videos(patterns, last)
     opened, _ = open_videos(patterns)
-    paths, has_model = [*opened], start.model is not None
-    # The first batch decides, so that its frames are read at the same size again.
-    shape = usual_shape(
-        each.size for k, each in enumerate(opened.values()) if not batches or batches[k] == min(batches)
-    )
     data, source_table, train_labels = data.resolved(start.space, opened, batches)
-    given = Given(
-        patterns, start, shape, _budget(budget, earlier or out, runtime), minutes=minutes, steps=steps, batches=batches,
-        copies=out / WORK / "converted", other_shapes={each.size for each in opened.values()},
-        labels=train_labels, table=source_table, teacher=values.get("teacher"), flip=values.get("flip"),
-        source=values.get("source"), distill=values.get("distill", False), opened=[*opened.values()],
-    )  # fmt: skip
-    config = resolve(given)
-    config.check_teachable(has_model)
-    runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
+    footage = FootageConfig(videos=tuple(patterns), batches=batches, train_labels=train_labels)
+    own = source_config(folders, source_table) if (folders := paths_of(values.get("source"))) else None
+    # The first batch decides, so that its frames are read at the same size again.
+    first = [each.size for k, each in enumerate(opened.values()) if not batches or batches[k] == min(batches)]
+    minutes, budget = values.get("minutes", DEFAULT_MINUTES), _budget(budget, last, runtime)
     with locked(out):
-        answers_with_pictures(out)
-        check_labels(config, start.model, out / SHEET)
-        if config.pretraining is not None:  # the labels are read only after their check, which explains mistakes
-            config = resolve(replace(given, source_labels=source_labels(config)))
-        notes = (f"note: {note}" for note in size_notes(config, shape))
-        for line in (*config.reasons, *notes, *describe_flips(start.space.classes, config.flip, "--flip")):
+        answers = answers_with_pictures(out if (out / ANSWERS).exists() else last)
+        labeled, source_labels = check_labels(start, footage, own, out / SHEET)
+        given = Given(
+            start, footage, usual_shape(first), own, {each.size for each in opened.values()}, [*opened.values()],
+            source_labels, labeled, streets=names_streets(values.get("source")), answers=bool(answers), budget=budget,
+            teacher=values.get("teacher"), copies=out / WORK / "converted", minutes=minutes, steps=values.get("steps"),
+            seed=seed, flip=values.get("flip"), distill=bool(values.get("distill")), memory=bool(values.get("memory")),
+        )  # fmt: skip
+        plan = make_plan(given)
+        for line in (*plan.reasons, *describe_flips(start.space.classes, given.flip, "--flip")):
             print(line, flush=True)
+        if start.is_street and given.has_street_classes and "source" not in values:
+            print(f"there is no source, so the model may forget: --source {STREETS} mixes synthetic scenes in")
         (out / WORK).mkdir(exist_ok=True)
         if not (out / WORK / HISTORY).is_file():
             write_history(out, out)
         options = {name: value for name, value in values.items() if name not in typed}
-        own = {name: values.get(name) for name in typed} | {"minutes": minutes, "model_options": options}
-        record_arguments(out, config.budget, own | {"seed": seed, "force": force}, data)
-        work = Work(out / WORK, config, start.model, seed, runtime, workers)
+        recorded = {name: values.get(name) for name in typed} | {"minutes": minutes, "model_options": options}
+        record_arguments(out, budget, recorded | {"seed": seed, "force": force}, data)
+        if answers and not (out / ANSWERS).exists():
+            write_answers(out / ANSWERS, answers)
+        project = write_project(out.absolute(), plan, start, runtime, workers)
         if earlier is not None:
-            link_features(earlier, work.place.predictions)
-            if (earlier / ANSWERS).is_file() and not (out / ANSWERS).exists():
-                write_answers(out / ANSWERS, read_answers(earlier / ANSWERS))
+            link_features(cache, project.place.predictions)
         if start.model is not None:
-            write_first_look(paths[:4], start.model, out / "first_look.png", runtime.device)
-        forecast = Forecast.of(work, [*opened.values()], math.inf if steps else minutes)
-        work.runtime = replace(runtime, announce=forecast.announce)
+            write_first_look([*opened][:4], start.model, out / "first_look.png", runtime.device)
+        keeps_model = "model" in values or (start.model is not None and started_from_default(out))
+        _run(project, footage, [*opened])
+        return deliver(out, project, start, opened, force, CONTROL in project.params.recipes and not keeps_model)
 
-        work.prepare(paths)
-        target = work.pair.target
-        located = locate_answers(out, read_answers(out / ANSWERS), paths, target, config.teacher)
-        points = located.labeled
-        fitted = work.teach([*points.values()])
-        pseudo_labels = work.label()
-        show_teacher(pseudo_labels, out)
-        config = work.config = with_final_steps(work.config, steps or work.steps_within(minutes))
 
-        answered = [point.place for point in points.values()]
-        answered += labeled_elsewhere(target.manifest.root, work.pair.evaluation.videos)
-        keeps_model = "model" in values or (has_model and started_from_default(out))
-        is_pretrained = config.pretraining is not None and not keeps_model
-        judging = None if is_pretrained else fitted
-        with encoding_ahead(judging, work.pair.evaluation, answered, work.context):
-            trained = work.train()
-        before = start.model and replace(start.model, size=fitted_size(shape, start.model.size))
-        after = as_adapted(trained, start, paths, pseudo_labels, work)
-        before = as_pretrained(after, work) if is_pretrained else before
-        unseen = work.try_distilling(paths)
-        small = work.distill()
+def _run(project: Project, footage: FootageConfig, videos: Sequence[Path]) -> None:
+    """Run the stages, and show early what the user may want to stop them for."""
+    out = project.place.root
 
-        forecast.announce("compare")
-        tradeoff = None
-        if small is not None:
-            tradeoff = Tradeoff.of(after, small, work.pair.evaluation, opened[paths[0]], runtime.device)
-            tradeoff = replace(tradeoff, unseen=unseen)
-        findings, changes, predictions = compare(before, after, judging, paths, work, answered)
-        title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
-        footage = read_json(target.manifest.root / SELECTION)["sentences"] + located.sentences
-        taught = describe_teacher(pseudo_labels.summary, config, has_model)
-        used = learned(points, target.manifest, pseudo_labels.summary)
-        with replacing_result(out) as new:
-            filmed = None if is_pretrained else before  # it has no memory, so DINOv2 would read every frame
-            shown = write_before_after(paths[0], filmed, after, new / VIDEO, runtime.device, paths[1:])
-            differences = [PictureRow(strip.name, strip.panels) for strip in changes.strips]
-            shown = replace(shown, differences=differences, distilled=tradeoff.sentences() if tradeoff else ())
-            changes.save(new)
-            loaded = write_models(new, before, after, start.given, work)
-            write_teacher(new, fitted)
-            if small is not None:
-                write_distilled(new, small, after, work)
-            write_settings(new / SETTINGS, config)
-            shutil.copyfile(work.place.root / PARAMS, new / PARAMS)
-            report = write_result(
-                out, new, findings, predictions, shown, title, footage, taught, force, pseudo_labels, used,
-                has_labels=train_labels is not None,
-            )  # fmt: skip
-            write_history(out, new, as_inputs(points.values()))
-            keep_previous(out, new)
-            mark_taught(out / ANSWERS, used)  # before the exchange, after which nothing may fail
-        if runtime.track and trained.folder is not None:
-            log_findings(trained.folder, findings, changes, out, work)
-    held_out = {each.name: (each.shares.before or 0.0, each.shares.after) for each in changes.classes}
-    return Adapted(
-        out, out / PAGE, out / VIDEO, config.recipe, report.kept == "adapted",
-        {config.recipe: report.verdict}, held_out if is_pretrained else shown.shares,
-        loaded[report.kept], report.summary if before is None else "", report.summary if is_pretrained else "",
-        distilled=None if small is None else model_folder(out, "distilled"), tradeoff=tradeoff,
-    )  # fmt: skip
+    def finished(stage: str, folder: Path) -> None:
+        if stage == "index":
+            record_videos(out, videos, footage)
+            warn_of_lost_answers(out, located_answers(project.pair, project.params, TEACHER))
+        elif stage == "label":
+            copy_preview(folder, out)
+
+    with chdir(out):  # the paths in a project's files start there, and so does that of MLflow's database
+        run_stages(project.place, project.params, PAIR, project.runtime, project.workers, finished)
 
 
 def _going_on(out: Path, given: dict[str, Any]) -> tuple[Path | None, dict[str, Any], GivenLabels]:
@@ -328,9 +207,9 @@ def _check_classes(out: Path, start: Start, values: Mapping[str, Any]) -> None:
     """Raise a UserError if the street model, which nobody has asked for, would replace a model of other classes."""
     if start.model is None or "model" in values or not is_result(out):
         return
-    if (known := Predictions.load(out / PREDICTIONS).classes) != start.model.classes:
-        words = read_description(out).get("words", {}) if (out / DESCRIPTION).is_file() else {}
-        classes = (as_typed(name, words.get(name) or [name]) for name in known)
+    if (known := load_named_model(out)).classes != start.model.classes:
+        words = known.description.get("words", {})
+        classes = (as_typed(name, words.get(name) or [name]) for name in known.classes)
         raise UserError(
             f"{out} holds a model of other classes than {DEFAULT_MODEL}, and how it was made is not recorded: name its "
             f"--model again, or add --classes {shlex.join(classes)}, or choose a new --out"

@@ -1,7 +1,6 @@
 """Hand the answers in the folder of a result to its teacher."""
 
 import logging
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -11,14 +10,12 @@ from crossfade.data.dataset import Domain
 from crossfade.data.manifest import Manifest
 from crossfade.media.thumbnails import to_text
 from crossfade.pipeline.adaptation.footage import last_kept_frames, thumbnail_of, video_number
-from crossfade.pipeline.adaptation.layout import WORK
+from crossfade.pipeline.adaptation.layout import Parts
 from crossfade.review.predictions import earlier_predictions
 from crossfade.teachers.answers.file import ANSWERS, Answer, read_answers
 from crossfade.teachers.answers.frames import add_pictures
 from crossfade.teachers.answers.locating import Located, Locator
 from crossfade.teachers.base import LabeledPoint
-from crossfade.teachers.config import TeacherOptions
-from crossfade.teachers.model import ModelOptions
 
 _log = logging.getLogger(__name__)
 
@@ -41,29 +38,18 @@ def answers_with_pictures(out: Path) -> list[Answer]:
 
 def locator(out: Path, videos: Sequence[Path], target: Domain) -> Locator:
     """Open the footage of a result for its answers."""
-    return Locator(target, videos, out / WORK / "cache", lambda clip: str(videos[video_number(clip)]))
+    return Locator(target, videos, Parts.of(out).cache, lambda clip: str(videos[video_number(clip)]))
 
 
-def locate_answers(
-    out: Path, answers: Sequence[Answer], videos: Sequence[Path], target: Domain, teacher: TeacherOptions
-) -> Located:
-    """Locate answers in the footage, held-out clips included, and say why any cannot be used."""
-    if answers and isinstance(teacher, ModelOptions):
-        _log.warning("the answers of crossfade review are not used, because the teacher %s is frozen", teacher.title)
-        return Located({}, Counter())
-    located = locator(out, videos, target).locate(answers, target.label_space)
-    for sentence in located.sentences:
-        _log.warning("%s", sentence)
-    if lost := sum(answer.taught and answer not in located.points for answer in answers):
+def warn_of_lost_answers(out: Path, located: Located) -> None:
+    """Say how many answers the result's model has learned that cannot be used any more."""
+    if lost := sum(answer.taught and answer not in located.points for answer in read_answers(out / ANSWERS)):
         _log.warning(
-            "the model in %s has learned from %d of these, and the new one will not: Ctrl-C keeps it", out, lost
+            "the model in %s has learned from %d answers, and the new one will not: Ctrl-C keeps it", out, lost
         )
-    return located
 
 
 def learned(points: Mapping[Answer, LabeledPoint], clips: Manifest, summary: Mapping[str, Any]) -> dict[Answer, str]:
     """Select the answers that the teacher could learn from, with their pictures; `summary` is that of its labels."""
-    if summary["teacher"] is None:  # it could not be downloaded
-        return {}
     pictures = {place: to_text(thumbnail_of(place, clips)) for place in {point.place for point in points.values()}}
     return {answer: pictures[point.place] for answer, point in points.items() if answer.label not in summary["unknown"]}

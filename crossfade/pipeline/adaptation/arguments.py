@@ -9,10 +9,10 @@ from typing import Any, NamedTuple
 
 from crossfade.core.files import read_note, write_json
 from crossfade.core.yaml_files import parse, read_text
-from crossfade.datasets.given_labels import GivenLabels, ids_of, paths_of
-from crossfade.labels.classes.class_list import ClassList, find_label_space
+from crossfade.datasets.given_labels import STREETS, GivenLabels, ids_of, names_streets, paths_of
 from crossfade.models.frozen.features import FEATURES
-from crossfade.pipeline.adaptation.layout import WORK, ResultWorkspace
+from crossfade.pipeline.adaptation.given import DEFAULT_MINUTES
+from crossfade.pipeline.adaptation.layout import WORK, planned_classes
 
 FILE = "arguments.json"
 """The file in `WORK`."""
@@ -38,7 +38,7 @@ class Arguments(NamedTuple):
         if folders := paths_of(values.get("source")):
             values["source"] = [
                 str(self.directory / each if (self.directory / each).exists() else each) for each in folders
-            ]
+            ] + [STREETS] * names_streets(values["source"])
         for name in values.keys() & {"model", "teacher", "classes"}:
             path, *others = values[name] if isinstance(values[name], list) else [values[name]]
             if not others and (name != "classes" or Path(path).suffix) and os.path.lexists(self.directory / path):
@@ -78,6 +78,7 @@ def recorded_arguments(out: Path, partly: bool = False) -> Arguments | None:
 
 def present_place(out: Path, former: Path) -> Path:
     """Return where an input of a result's last adaptation is, if it has stayed or has moved along with the result."""
+    former = Path(os.path.abspath(out / former))  # noqa: PTH100 (keeps links as they are)
     if former.exists() or (known := read_note(out / WORK / FILE)) is None:
         return former
     absolute, relative = known["directories"]
@@ -91,11 +92,7 @@ def recorded_labels(out: Path) -> GivenLabels:
         return GivenLabels()
     if (record := (read_note(out / WORK / FILE) or {}).get("labels")) is None:
         source, labels, table = map(arguments.values.get, DATA)
-        ids = None
-        if (file := out / WORK / "params.yaml").is_file():
-            params = parse(read_text(file))
-            own = {name: ClassList.model_validate(each) for name, each in params["label_spaces"].items()}
-            ids = ids_of(find_label_space(params["pairs"]["own"]["label_space"], own))
+        ids = None if (space := planned_classes(out)) is None else ids_of(space)
         record = {
             "source": [{"place": each, "table": None if labels else table, "ids": ids} for each in paths_of(source)],
             "labels": [{"place": each, "table": table, "ids": ids} for each in paths_of(labels)],
@@ -116,23 +113,23 @@ def with_recorded(given: Mapping[str, Any], result: Path, as_a_whole: bool = Fal
     """Complete the `given` arguments by those of a result's last adaptation, and say which were taken.
 
     A call that names neither classes nor a model, or that goes on from the result `as_a_whole`, takes all that it
-    lacks. Any other says itself how to train, and takes only the source and `distill`. For its labels, see
-    `recorded_labels`.
+    lacks. Any other says itself how to train, and takes only the source, `distill` and `memory`. For its labels,
+    see `recorded_labels`.
     """
     if (arguments := recorded_arguments(result, partly=True)) is None:
         return dict(given)
     known = arguments.from_here()
-    # For a result of videos alone, a bare call is a whole command, which released programs use to get the defaults.
-    goes_on = bool(known.keys() & {"classes", "model", "source"}) or "distill" in given
-    is_silent = goes_on and not given.keys() & {"classes", "model"}
+    is_silent = not given.keys() & {"classes", "model"}
+    has_source = bool(paths_of(known.get("source"))) or names_streets(known.get("source"))
+    stays = {"distill", "memory"} | ({"source"} if has_source else set())
     left = {"seed", "force", "labels", "table", *given} | ({"minutes"} if "steps" in known else set())
     left |= {"minutes", "steps"} if given.keys() & {"minutes", "steps"} else set()
     left |= {"model", "mean", "std", "bgr"} if "classes" in given else set()
     taken = {
-        name: value
-        for name, value in known.items()
-        if name not in left and (is_silent or as_a_whole or name == "distill" or (name == "source" and paths_of(value)))
+        name: value for name, value in known.items() if name not in left and (is_silent or as_a_whole or name in stays)
     }
+    if taken.get("minutes") == DEFAULT_MINUTES:  # every call records it
+        del taken["minutes"]
     if taken:
         print(f"as in the last adaptation of {result}: {' '.join(map(_as_option, taken, taken.values()))}", flush=True)
     if (is_silent or as_a_whole) and "teacher" in arguments.objects and "teacher" not in given:
@@ -148,9 +145,9 @@ def _as_option(name: str, value: Any) -> str:
     return join([f"--{name}", *map(str, value if isinstance(value, list) else [value])])
 
 
-def link_features(result: Path, cache: Path) -> None:
-    """Give another cache the features that a result has, without a second copy where the disk allows that."""
-    for file in sorted((ResultWorkspace(result / WORK).predictions / FEATURES).glob("*.npz")):
+def link_features(known: Path, cache: Path) -> None:
+    """Give a cache the features of a `known` one, without a second copy where the disk allows that."""
+    for file in sorted((known / FEATURES).glob("*.npz")):
         if not (link := cache / FEATURES / file.name).exists():
             link.parent.mkdir(parents=True, exist_ok=True)
             try:

@@ -1,11 +1,11 @@
 """Compare the adapted model with the source model without labels, on clips that no training has seen.
 
-If there is no source model, the adapted model is measured alone, and a review compares it with its teacher. If the
-source model was trained here, the teacher is not asked: it would side with the model that has learned from it.
+If there is no source model, the adapted model is measured beside its teacher alone. If the source model is the
+control, the teacher is not asked: it would side with the model that has learned from it.
 """
 
 from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import chdir
 from functools import cache
 from pathlib import Path
 
@@ -13,28 +13,24 @@ import numpy as np
 import torch
 
 from crossfade.core.spacing import spread_evenly, spread_irregularly
-from crossfade.core.threads import in_background
 from crossfade.data.clip import IGNORE
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.manifest import Video
-from crossfade.datasets.street.towns import TOWNS, rendered_towns
 from crossfade.evaluation.changes import COMPARED_FRAMES, MIN_CLASS_SHARE, Changes, Scores
 from crossfade.inference.together import segment_places
 from crossfade.models.checkpoint_io import Model, load_model
-from crossfade.pipeline.adaptation.footage import moment_of, thumbnail_of
 from crossfade.pipeline.adaptation.layout import PAGE
+from crossfade.pipeline.adaptation.project import Project
 from crossfade.pipeline.adaptation.report import Findings, verdict_by_agreement
-from crossfade.pipeline.adaptation.steps import Work
 from crossfade.pipeline.adaptation.verdict import Verdict
 from crossfade.pipeline.candidates import can_vote, embeddings_by
 from crossfade.pipeline.config.schema import Params
+from crossfade.pipeline.config.students import ADAPTED, PAIR
 from crossfade.pipeline.domain_pair import DomainPair
-from crossfade.pipeline.evaluate import record_changes
-from crossfade.review.predictions import Predictions, Reviewed, contents_of, fingerprint
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.config import VoteConfig
-from crossfade.teachers.teach import fitted_version, load_fitted
+from crossfade.teachers.teach import load_fitted
 from crossfade.teachers.vote import CANDIDATES
 from crossfade.teachers.vote.base import SOURCE_MODEL
 from crossfade.teachers.vote.count import Vote
@@ -59,55 +55,24 @@ def _compared_frames(held_out: Domain, taught: Sequence[Place] = ()) -> list[Pla
     return _spread([clip for clip in clips if clip.name not in used] or clips, MAX_HELD_OUT_FRAMES)
 
 
-def encoding_ahead(
-    fitted: Path | None, held_out: Domain, taught: Sequence[Place], context: TeacherContext
-) -> AbstractContextManager[None]:
-    """Cache the teacher's features of the compared frames during a `with` block; a GPU has no time to spare for it."""
-    teacher = load_fitted(fitted, context) if fitted and context.device.type == "cpu" else None
-    if teacher is None:
-        return nullcontext()
-
-    def encode(check: Callable[[], None]) -> None:
-        for place in _compared_frames(held_out, taught):
-            check()
-            teacher.embed(held_out, place)
-
-    return in_background(encode)
-
-
 def compare(
-    before: Model | None,
-    after: Model,
-    fitted: Path | None,
-    videos: Sequence[Path],
-    work: Work,
-    taught: Sequence[Place] = (),
-) -> tuple[Findings, Changes, Predictions]:
-    """Compare two models with the teacher in the folder `fitted`; also return their predictions, for a review.
+    before: Model | None, after: Model, fitted: Path | None, project: Project, taught: Sequence[Place] = ()
+) -> tuple[Findings, Changes]:
+    """Compare two models with the teacher in the folder `fitted`, which is None if `before` was trained here.
 
-    `fitted` is None if `before` was trained here.
     Clips with a frame among `taught`, whose labels or answers were learned, are used only if no other is left.
-    A memory of key frames buys speed, which the findings do not weigh, so only the review sees what it predicts.
     """
-    whole, device = [after] if before is None else [before, after], work.runtime.device
-    models = [model.without_memory() for model in whole]
-    classes, domain = after.classes, work.pair.evaluation
-    places = _compared_frames(domain, taught)
-    changes = Changes.of(models, domain, places, work.pair.class_pixels, device, work.pair.target)
-    labels, reference, agreement = changes.labels, None, None
-    if fitted is not None and (teacher := load_fitted(fitted, work.context)) is not None:
-        voted = None if before is None else vote_on(work.pair, work.params, work.seed, teacher, work.context)
-        reference = _reference(teacher, voted, domain, places, labels[0])
+    models = [model.without_memory() for model in ([after] if before is None else [before, after])]
+    pair, classes, device = project.pair, after.classes, project.runtime.device
+    places = _compared_frames(pair.evaluation, taught)
+    changes = Changes.of(models, pair.evaluation, places, pair.class_pixels, device, pair.target)
+    labels, other, reference, agreement = changes.labels, changes.labels[0], None, None
+    if fitted is not None:
+        teacher = load_fitted(fitted, project.context)
+        voted = None if before is None else vote_on(pair, project.params, project.seed, teacher, project.context)
+        reference = _reference(teacher, voted, pair.evaluation, places, labels[0])
         agreement = _mean_iou(labels, reference, len(classes))
-    if before is None:
-        assert fitted is not None
-        assert reference is not None
-        name, other = (
-            Reviewed("its teacher", fitted_version(fitted)),
-            np.where(reference == IGNORE, labels[0], reference),
-        )
-    else:
-        name, other = Reviewed("the source model", fingerprint(before)), labels[0]
+        other = np.where(reference == IGNORE, other, reference) if before is None else other
     findings = Findings(
         frames=len(places),
         unseen={clip.name for clip, _ in places}.isdisjoint(clip.name for clip, _ in taught),
@@ -116,40 +81,21 @@ def compare(
         changed=float((other != labels[-1]).mean()),
         agreement=agreement,
         left_out=_left_out(reference, classes),
-        source=_score_on_source(models, work),
+        source=None if pair.source is None else _score_on_source(models, pair.source, device),
         classes=changes.classes,
     )
-    reviewed = [
-        ids if model.network.memory is None else segment_places([model], domain, places, device)[0]
-        for model, ids in zip(whole, labels, strict=True)
-    ]
-    moments = [moment_of(place, videos) for place in places]
-    return (
-        findings,
-        changes,
-        Predictions(
-            models=(Reviewed("The adapted model", fingerprint(after)), name),
-            classes=classes,
-            colors=after.colors,
-            moments=tuple(moments),
-            rate=work.config.footage.rate,
-            thumbnails=np.stack([thumbnail_of(place, domain.manifest) for place in places]),
-            labels=np.stack([reviewed[-1], other if before is None else reviewed[0]]),
-            teacher=None if before is None else reference,  # it cannot be the judge of itself
-            contents=contents_of(moments),
-        ),
-    )
+    return findings, changes
 
 
-def log_findings(trained: Path, findings: Findings, changes: Changes, out: Path, work: Work) -> None:
-    """Add the findings and the page of a result to the MLflow run that has trained the model in a folder."""
-    run = read_run(trained)
-    if run.get("mlflow_run") is not None:
-        tracker = open_tracker(work.place.experiment(run["pair"]), run["recipe"], run["mlflow_run"])
+def log_findings(project: Project, findings: Findings) -> None:
+    """Add the findings and the page of a result to the MLflow run that has trained its adapted model."""
+    if (run := read_run(project.folder(ADAPTED)).get("mlflow_run")) is None:
+        return
+    with chdir(project.place.root):  # where MLflow's database lies
+        tracker = open_tracker(PAIR, ADAPTED, run)
         scores = {name: getattr(findings, name) for name in ("agreement", "source")}
         tracker.metrics({f"eval/{name}": each.after for name, each in scores.items() if each is not None})
-        record_changes(tracker, changes, out)
-        tracker.file(out / PAGE)
+        tracker.file(project.place.root / PAGE)
         tracker.close()
 
 
@@ -209,16 +155,9 @@ def _reference(
     return np.where(np.isin(labels, teacher.unknown) | np.isin(source, teacher.unknown), np.uint8(IGNORE), labels)
 
 
-def _score_on_source(models: Sequence[Model], work: Work) -> Scores | None:
-    """Score the models on the labeled source. Without one, a street model's source is rendered streets."""
-    source, config = work.pair.source, work.config
-    if source is None and len(models) > 1 and TOWNS.fits(config.label_space):
-        folder = work.context.cache / "sample_streets"
-        source = rendered_towns(MAX_SOURCE_FRAMES, config.label_space, folder, work.workers)
-    if source is None:
-        return None
+def _score_on_source(models: Sequence[Model], source: Domain, device: str | None) -> Scores | None:
     places = _spread(source.videos, MAX_SOURCE_FRAMES, labeled=True)
-    labels = segment_places(models, source, places, work.runtime.device)
+    labels = segment_places(models, source, places, device)
     return _mean_iou(labels, np.stack([source.label_of(*place) for place in places]), len(models[0].classes))
 
 

@@ -7,52 +7,62 @@ from typing import Any, NamedTuple
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_note, write_json
-from crossfade.core.steps import inputs_of
 from crossfade.data.dataset import Place
 from crossfade.data.manifest import Manifest, Video
+from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import open_videos
 from crossfade.labels.matches import counted
 from crossfade.media.folders import real_path
 from crossfade.media.thumbnails import Thumbnail, thumbnail
 from crossfade.media.video.identity import content_id, find_video, likeness, possible_paths
 from crossfade.media.video.moments import Moment
-from crossfade.pipeline.adaptation.layout import HISTORY, WORK
+from crossfade.pipeline.adaptation.layout import HISTORY, WORK, Parts
 from crossfade.teachers.answers.frames import FrameFinder
 
 _log = logging.getLogger(__name__)
 
-FOOTAGE, VIDEOS = "footage", "videos.json"
-"""The folder of the clips in `WORK`, and the file there with the paths that the videos had in the last adaptation."""
+VIDEOS = "videos.json"
+"""The file in `WORK` with the videos of the clips: their paths in the last adaptation, their contents and batches."""
 
 
 class Recorded(NamedTuple):
-    """A video of an adaptation: its absolute path at that time, and its `content_id` if that was recorded."""
+    """A video of an adaptation: its absolute path at that time, its `content_id` if that is known, and its batch."""
 
     path: Path
     content: str | None
+    batch: int = 0
 
 
-def record_paths(folder: Path, videos: Sequence[Path]) -> None:
-    """Note the paths of the videos beside their clips. They are no input of a step, so that a move repeats none."""
-    known = {"paths": [str(video) for video in videos]}
-    if read_note(folder / VIDEOS) != known:
-        write_json(folder / VIDEOS, known, checked=True)
+def record_videos(result: Path, videos: Sequence[Path], config: FootageConfig) -> None:
+    """Note from which videos the clips of a result have just been taken."""
+    rows = [[str(video), content_id(video), config.batch_of(k)] for k, video in enumerate(videos)]
+    if read_note(result / WORK / VIDEOS) != (known := {"videos": rows, "rate": config.rate}):
+        write_json(result / WORK / VIDEOS, known, checked=True)
 
 
 def recorded_videos(result: Path) -> list[Recorded]:
     """List the videos of a result's clips in the order of their numbers; raises UserError if they are not known."""
-    folder = result / WORK / FOOTAGE
-    inputs = inputs_of(folder)
-    if "contents" not in inputs:  # it has the patterns that were typed
-        return [Recorded(path, None) for pattern in inputs["options"]["videos"] for path in _matches(pattern, result)]
-    if (known := read_note(folder / VIDEOS)) is None:
-        raise UserError(f"{folder / VIDEOS} is damaged or missing: repeat crossfade adapt, which makes it again")
-    return [Recorded(Path(path), content) for path, content in zip(known["paths"], inputs["contents"], strict=True)]
+    if "patterns" in (known := _note(result)):
+        return [Recorded(path, None) for pattern in known["patterns"] for path in _matches(pattern, result)]
+    return [Recorded(Path(path), content, batch) for path, content, batch in known["videos"]]
+
+
+def recorded_rate(result: Path) -> float:
+    """Return the frames per second of a result's clips."""
+    return float(_note(result)["rate"])
+
+
+def _note(result: Path) -> dict[str, Any]:
+    if (known := read_note(file := result / WORK / VIDEOS)) is None:
+        raise UserError(f"{file} is damaged or missing: repeat crossfade adapt, which makes it again")
+    return known
 
 
 def present_videos(result: Path) -> list[Path]:
     """Find the videos of a result, also after a move; raises UserError if one is gone."""
-    return [find_video(*video, result, lambda _: True).absolute() for video in recorded_videos(result)]
+    return [
+        find_video(video.path, video.content, result, lambda _: True).absolute() for video in recorded_videos(result)
+    ]
 
 
 def write_history(result: Path, new: Path, answers: Mapping[str, Any] | None = None) -> None:
@@ -64,10 +74,9 @@ def write_history(result: Path, new: Path, answers: Mapping[str, Any] | None = N
 def _kept_videos(result: Path) -> list[tuple[str, str | None, int]]:
     """List the path, the content and the batch of each video of the clips; none if their record is damaged."""
     try:
-        videos, batches = recorded_videos(result), inputs_of(result / WORK / FOOTAGE)["options"].get("batches")
+        return [(str(each.path), each.content, each.batch) for each in recorded_videos(result)]
     except UserError:
         return []
-    return [(str(each.path), each.content, batches[k] if batches else 0) for k, each in enumerate(videos)]
 
 
 def with_earlier_videos(patterns: Sequence[str], result: Path) -> tuple[list[str], tuple[int, ...]]:
@@ -117,11 +126,11 @@ def thumbnail_of(place: Place, clips: Manifest) -> Thumbnail:
 
 def last_kept_frames(result: Path) -> FrameFinder:
     """Open the frames that the last adaptation kept; raises UserError if they or their videos are not known."""
-    folder, videos = result / WORK / FOOTAGE, [video.path for video in recorded_videos(result)]
-    clips, inputs = Manifest.load(folder), inputs_of(folder)
+    folder, videos, known = Parts.of(result).footage, [each.path for each in recorded_videos(result)], _note(result)
+    clips = Manifest.load(folder)
     # A pattern may match other videos than it did, which would shift their numbers.
-    is_listed = "contents" in inputs or [*map(str, videos)] == inputs["options"]["videos"]
-    has_same_names = [video.name for video in videos] == [name for name, *_ in inputs["files"][: len(videos)]]
+    is_listed = [*map(str, videos)] == known.get("patterns", [*map(str, videos)])
+    has_same_names = [video.name for video in videos] == known.get("names", [])[: len(videos)]
     if not (is_listed or has_same_names) or max(map(video_number, clips.videos)) >= len(videos):
         raise UserError(f"it is not known from which videos the clips in {folder} were taken")
     kept = [(clip, k) for clip in clips.videos for k in range(len(clip.frames))]

@@ -1,8 +1,8 @@
 """Checks the user's labels before an adaptation starts, and says how they were understood."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 import numpy as np
 
@@ -11,6 +11,7 @@ from crossfade.core.files import write_png
 from crossfade.data import visualization
 from crossfade.data.label_space import OWN
 from crossfade.datasets.folder.config import OwnFolderConfig
+from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.datasets.source_folder import find_labels
 from crossfade.evaluation.agreement import agreement, describe_contradictions, predictions_by_id
@@ -26,23 +27,35 @@ from crossfade.labels.overview import (
     sheet_rows,
     white_is_ignored,
 )
-from crossfade.models.checkpoint_io import Model
-from crossfade.pipeline.adaptation.config import AdaptConfig, updated
+from crossfade.pipeline.adaptation.start import Start
 
 CHECKED_LABELS = 8
 """Number of labels of each folder that are read."""
 
 
-def check_labels(config: AdaptConfig, model: Model | None, sheet: Path) -> None:
+class _Labels(NamedTuple):
+    """Some labels, notes on how they found their frames, and their label mapping."""
+
+    labels: Sequence[Label]
+    notes: Sequence[str]
+    table: str
+
+
+def check_labels(
+    start: Start, footage: FootageConfig, source: OwnFolderConfig | None, sheet: Path
+) -> tuple[int, list[np.ndarray]]:
     """Print which id of `--labels` and `--source` is which class, and draw some of their labels on a sheet.
 
     Without a list of classes, the ids are assumed to be those of the source model, or the positions of the classes.
 
+    Returns:
+        The number of the footage's labeled frames, and some labels of the source as (H, W) class ids.
+
     Raises:
         UserError: labels cannot be read, or the model's predictions contradict that assumption.
     """
-    rows, space = [], config.label_space
-    for option, (labels, notes, table) in _batches(config):
+    rows, space, model, given = [], start.space, start.model, _given(footage, source)
+    for option, (labels, notes, table) in _batches(given):
         with error_context(option):
             reader = LabelReader(labels, read_table(table))
             examples = read_examples(labels, reader, CHECKED_LABELS)
@@ -67,36 +80,34 @@ def check_labels(config: AdaptConfig, model: Model | None, sheet: Path) -> None:
     if rows:
         write_png(sheet, visualization.stacked(rows))
         print(f"check the labels on {sheet}", flush=True)
-
-
-def source_labels(config: AdaptConfig) -> list[np.ndarray]:
-    """Read some labels of `--source` as (H, W) class ids, after `check_labels` has accepted them."""
-    labels, _, table = _given(replace(config, footage=updated(config.footage, train_labels=None)))["--source"]
+    labeled = len(given["--labels"].labels) if "--labels" in given else 0
+    if source is None:
+        return labeled, []
+    labels, _, table = given["--source"]
     with error_context("--source"):
-        return read_classes_at_full_size(labels, LabelReader(labels, read_table(table)), config.label_space)
+        return labeled, read_classes_at_full_size(labels, LabelReader(labels, read_table(table)), space)
 
 
-def _batches(config: AdaptConfig) -> Iterator[tuple[str, tuple[Sequence[Label], Sequence[str], str]]]:
+def _batches(given: Mapping[str, _Labels]) -> Iterator[tuple[str, _Labels]]:
     """Yield the items of `_given`, with each batch of labels by itself, after printing the notes on all."""
-    for option, (labels, notes, table) in _given(config).items():
+    for option, (labels, notes, table) in given.items():
         if not (batches := by_batch(labels)):
-            yield option, (labels, notes, table)
+            yield option, given[option]
             continue
         print("".join(f"{option}: {note}\n" for note in notes), end="")
         assumed = [] if table == OWN else [f"assumed: the ids are those of {read_table(table).where}"]
         for batch, own in batches.items():
-            yield f"{option} {short(batch.place)}", (own, [] if batch.table else assumed, batch.table or table)
+            yield f"{option} {short(batch.place)}", _Labels(own, [] if batch.table else assumed, batch.table or table)
 
 
-def _given(config: AdaptConfig) -> dict[str, tuple[Sequence[Label], Sequence[str], str]]:
-    """Return {option: its labels, notes on how they found their frames, their table} for the given options."""
+def _given(footage: FootageConfig, source: OwnFolderConfig | None) -> dict[str, _Labels]:
+    """Find the labels of the options that are given."""
     given = {}
-    if (labels := config.footage.train_labels) is not None:
+    if (labels := footage.train_labels) is not None:
         with error_context("--labels"):
-            opened = open_footage(config.footage.patterns, labels)
-        given["--labels"] = opened.labels, opened.notes[1:], labels.table
-    if isinstance(source := config.source, OwnFolderConfig):
+            opened = open_footage(footage.patterns, labels)
+        given["--labels"] = _Labels(opened.labels, opened.notes[1:], labels.table)
+    if source is not None:
         with error_context("--source"):
-            found, notes = find_labels(source)
-        given["--source"] = found, notes, str(source.table_file or source.table)
+            given["--source"] = _Labels(*find_labels(source), str(source.table_file or source.table))
     return given

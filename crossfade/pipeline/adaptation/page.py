@@ -27,10 +27,8 @@ from crossfade.media.video.writer import BROWSER_CODEC, VideoWriter
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.third_party import can_run_in_threads
 from crossfade.models.frozen.encoder import find_frozen_vit
-from crossfade.pipeline.adaptation.config import AdaptConfig
 from crossfade.pipeline.adaptation.flicker import Flicker
-from crossfade.pipeline.adaptation.steps import PseudoLabels
-from crossfade.teachers.overview import PREVIEW, class_lines, class_table
+from crossfade.teachers.overview import PREVIEW, class_table
 
 _log = logging.getLogger(__name__)
 
@@ -42,6 +40,14 @@ SMALLEST = 0.005
 """Classes whose share stays below this are left out of the table."""
 BEGIN, END = "<!-- result -->", "<!-- /result -->"
 """The comments around the result in the page. Text cannot imitate them, because it is escaped."""
+
+
+@dataclass(frozen=True)
+class PseudoLabels:
+    """The folder of a teacher's pseudo-labels, and the summary of `Labeler.finish`."""
+
+    folder: Path
+    summary: Mapping[str, Any]
 
 
 @dataclass(frozen=True)
@@ -136,17 +142,15 @@ def _shown_rate(source: FrameSource) -> float:
     return FOLDER_RATE if source.rate is None else min(source.rate, HIGHEST_RATE)
 
 
-def show_teacher(labels: PseudoLabels, out: Path) -> None:
-    """Print what each class is learned from, and copy the sheet of pseudo-labels into the result's folder."""
-    if (labels.folder / PREVIEW).is_file():  # pseudo-labels of an earlier version have none
-        with atomic_path(out / PREVIEW) as copy:
-            shutil.copyfile(labels.folder / PREVIEW, copy)
-        print(*class_lines(labels.summary), f"check the pseudo-labels on {out / PREVIEW}", sep="\n", flush=True)
+def copy_preview(labels: Path, out: Path) -> None:
+    """Copy the sheet of some pseudo-labels into the result's folder."""
+    with atomic_path(out / PREVIEW) as copy:
+        shutil.copyfile(labels / PREVIEW, copy)
 
 
-def describe_teacher(summary: Mapping[str, Any], config: AdaptConfig, has_source_model: bool = True) -> str:
+def describe_teacher(summary: Mapping[str, Any], has_source: bool, has_source_model: bool) -> str:
     """Say what the student has learned from; `summary` is that of `Labeler.finish`."""
-    teacher, unknown = summary["teacher"] or "The source model itself", summary["unknown"]
+    teacher, unknown = summary["teacher"], summary["unknown"]
     sentences = [f"{teacher} has labeled {summary['frames']} frames"]
     sentences[0] += (
         f", and optical flow has warped the labels onto {summary['propagated']} more." if summary["propagated"] else "."
@@ -154,7 +158,7 @@ def describe_teacher(summary: Mapping[str, Any], config: AdaptConfig, has_source
     if unknown:
         who = "the source model has labeled" if has_source_model else "the model therefore never predicts"
         sentences.append(f"It does not know {', '.join(unknown)}, which {who}.")
-    if config.source is None and has_source_model:
+    if not has_source and has_source_model:
         sentences.append("No source was mixed in, so the model may have become worse on other footage.")
     return " ".join(sentences)
 

@@ -1,6 +1,6 @@
 """Picks the frames that are most worth labeling, and writes them for labeling (`crossfade pick`).
 
-Everything comes from a result's `.work` or a project's `artifacts`, with the fitted teacher and its cached features.
+Everything comes from the `artifacts` of a result or a project, with the fitted teacher and its cached features.
 Only frames of the training clips are picked. The held-out clips stay unseen, so that they can still judge the model.
 """
 
@@ -46,12 +46,11 @@ from crossfade.media.video.tracks import name_of
 from crossfade.models.checkpoint_io import is_whole, load_model
 from crossfade.models.shipped import shipped_models
 from crossfade.pipeline.adaptation.coverage import FramePatches, most_covering
-from crossfade.pipeline.adaptation.footage import FOOTAGE, recorded_videos, thumbnail_of, video_number
-from crossfade.pipeline.adaptation.layout import STUDENT, WORK, teacher_inputs
+from crossfade.pipeline.adaptation.footage import recorded_rate, recorded_videos, thumbnail_of, video_number
+from crossfade.pipeline.adaptation.layout import WORK, Parts, model_folder, planned_classes, teacher_inputs
 from crossfade.pipeline.adaptation.without_checksums import data_set_seems_whole, labels_seem_whole, teacher_seems_whole
 from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.domain_pair import indexed_pair
-from crossfade.pipeline.named_models import load_named_model
 from crossfade.pipeline.run import FINE_TUNING
 from crossfade.pipeline.teach import are_learned, teacher_context
 from crossfade.pipeline.workspace import TARGET, Workspace
@@ -59,7 +58,7 @@ from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.model import ModelOptions, ModelTeacher
 from crossfade.teachers.select import varied_frames
-from crossfade.teachers.teach import SOURCE_MODEL_AVERAGING, fitted_options, load_fitted, teacher_code
+from crossfade.teachers.teach import fitted_options, load_fitted, teacher_code
 from crossfade.training.config import Runtime
 from crossfade.training.tracking.provenance import read_run
 
@@ -67,8 +66,6 @@ MAX_CANDIDATES = 120
 """At most this many of the teacher's frames are compared, which bounds time and memory."""
 GRID = (30, 40)
 """Rows and columns of patches for a teacher that has no features."""
-STEPS = {FOOTAGE: data_set_seems_whole, "teacher": teacher_seems_whole, "labels": labels_seem_whole}
-"""The steps of the adaptation that are read, each with the check of a folder without checksums."""
 REPEAT = "repeat crossfade adapt, or dvc repro in a project, and then pick"
 
 
@@ -129,7 +126,7 @@ def write_picked(result: Path, count: int, out: Path, device: str | None = None)
 
 
 def is_project(folder: Path) -> bool:
-    """Tell a project from a result of `crossfade adapt`, which has a params.yaml too."""
+    """Tell other projects from a result of `crossfade adapt`, which knows its videos also after a move."""
     return (folder / "dvc.yaml").is_file() and not (folder / WORK).is_dir()
 
 
@@ -160,36 +157,34 @@ def _opened(result: Path, device: str | None) -> Iterator["_Adaptation"]:
             adaptation = _of_project(Workspace(Path.cwd()), device)
         yield adaptation
         return
-    work = result / WORK
-    if not work.is_dir():
+    if not (result / WORK).is_dir():
         raise UserError(
             f"{result} is not a result of `crossfade adapt` with its folder {WORK}, nor a project: give the --out of a "
             "finished `crossfade adapt`, or the folder with dvc.yaml"
         )
+    parts = Parts.of(result)
     with locked(result):
-        for step, seems_whole in STEPS.items():
-            if (damaged := find_damage(work / step, seems_whole)) is not None:
-                raise UserError(f"{damaged} is damaged, missing or unfinished: repeat crossfade adapt, and then pick")
-        is_current = read_about(work / FOOTAGE)["content"] in teacher_inputs(work / "teacher")["data"]
-        if not is_current or inputs_of(work / "labels")["teacher"] != inputs_of(work / "teacher"):
+        damaged = find_damage(parts.teacher, teacher_seems_whole) or find_damage(parts.labels, labels_seem_whole)
+        if damaged or not data_set_seems_whole(damaged := parts.footage):
+            raise UserError(f"{damaged} is damaged, missing or unfinished: repeat crossfade adapt, and then pick")
+        is_current = read_about(parts.footage)["content"] in teacher_inputs(parts.teacher)["data"]
+        if not is_current or inputs_of(parts.labels)["teacher"] != inputs_of(parts.teacher):
             raise UserError(f"the last adaptation in {result} was interrupted: repeat crossfade adapt, and then pick")
-        yield _of_result(result, device)
+        yield _of_result(result, parts, device)
 
 
-def _of_result(result: Path, device: str | None) -> "_Adaptation":
-    work = result / WORK
-    inputs, rate = teacher_inputs(work / "teacher"), inputs_of(work / FOOTAGE)["options"]["rate"]
-    manifest, space = Manifest.load(work / FOOTAGE), _label_space(inputs["classes"])
-    height, width = inputs["size"]
+def _of_result(result: Path, parts: Parts, device: str | None) -> "_Adaptation":
+    inputs, rate, manifest = teacher_inputs(parts.teacher), recorded_rate(result), Manifest.load(parts.footage)
+    space, (height, width) = planned_classes(result) or _label_space(inputs["classes"]), inputs["size"]
     target = Domain(manifest.with_labels_of(()), None, space, (height, width), ("train",))
     videos = [
-        find_video(*video, result, partial(_begins_with_clip, manifest, rate, number))
+        find_video(video.path, video.content, result, partial(_begins_with_clip, manifest, rate, number))
         for number, video in enumerate(recorded_videos(result))
     ]
-    context = TeacherContext(space, Path(), work / "cache", choose_device(device))
-    teacher, seen = _load_teacher(result, inputs["version"], context), inputs["teacher"]["frames"]
-    tuned = _fine_tuned([work / STUDENT], context)
-    return _Adaptation(target, manifest.split("train"), teacher, seen, work / "labels", videos, rate, tuned=tuned)
+    context = TeacherContext(space, result, parts.cache, choose_device(device))
+    teacher, seen = _load_teacher(result, parts.teacher, inputs["version"], context), inputs["teacher"]["frames"]
+    tuned = _fine_tuned([model_folder(result, "adapted")], context)
+    return _Adaptation(target, manifest.split("train"), teacher, seen, parts.labels, videos, rate, tuned=tuned)
 
 
 def _of_project(workspace: Workspace, device: str | None) -> "_Adaptation":
@@ -213,8 +208,7 @@ def _of_project(workspace: Workspace, device: str | None) -> "_Adaptation":
     ):
         raise UserError(f"the pseudo-labels are missing, damaged or out of date: {advice}")
     domains = indexed_pair(workspace, params, pair)
-    if (teacher := load_fitted(fitted, context := teacher_context(domains, Runtime(device=device)))) is None:
-        raise UserError(f"the teacher could not be downloaded: {advice}")
+    teacher = load_fitted(fitted, context := teacher_context(domains, Runtime(device=device)))
     print(f"picking for the pair {pair}, with the teacher {name} of seed {seed}")
     footage = footage_of(data, find_files(data)) if isinstance(data, OwnFolderConfig) else data
     videos = [path.absolute() for path in open_videos(footage.patterns)[0]] if footage else []
@@ -227,7 +221,9 @@ def _of_project(workspace: Workspace, device: str | None) -> "_Adaptation":
 def _fine_tuned(folders: Sequence[Path], context: TeacherContext) -> Teacher | None:
     """Load the first model that was fine-tuned on labels, which its teacher and its pseudo-labels know nothing of."""
     folder = next((each for each in folders if FINE_TUNING in read_run(each).get("parameters", {})), None)
-    return None if folder is None else ModelTeacher(load_model(folder).network.to(context.device), ONCE)
+    return (
+        None if folder is None else ModelTeacher(load_model(folder).without_memory().network.to(context.device), ONCE)
+    )
 
 
 @final
@@ -354,9 +350,9 @@ def _begins_with_clip(clips: Manifest, rate: float, number: int, video: Path) ->
         return False
 
 
-def _load_teacher(result: Path, version: str, context: TeacherContext) -> Teacher:
+def _load_teacher(result: Path, fitted: Path, version: str, context: TeacherContext) -> Teacher:
     """Load the teacher of a result. One that is a model folder of some `version` may have moved with the result."""
-    options = fitted_options(result / WORK / "teacher")
+    options = fitted_options(fitted)
     if isinstance(options, ModelOptions) and Path(options.folder).is_absolute():
         for folder in filter(is_whole, (*possible_paths(Path(options.folder), result), *shipped_models().values())):
             if teacher_code(moved := options.model_copy(update={"folder": str(folder)}), Path()) in version:
@@ -365,10 +361,7 @@ def _load_teacher(result: Path, version: str, context: TeacherContext) -> Teache
             f"the teacher {options.folder} is missing or has changed: put it back or beside {result}, or repeat "
             "crossfade adapt"
         )
-    # If no teacher could be downloaded, the model has labeled the frames itself.
-    return load_fitted(result / WORK / "teacher", context) or ModelTeacher(
-        load_named_model(str(result)).network.to(context.device), SOURCE_MODEL_AVERAGING
-    )
+    return load_fitted(fitted, context)
 
 
 def _label_space(classes: Sequence[str]) -> LabelSpace:

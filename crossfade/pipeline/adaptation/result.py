@@ -12,9 +12,15 @@ from crossfade.core.results import checksums, first_damaged, locked, recover, re
 from crossfade.evaluation.changes import Scores
 from crossfade.models.checkpoint_io import CARD
 from crossfade.pipeline.adaptation.layout import HISTORY, MODELS, PAGE, WORK, Choice, model_folder
-from crossfade.pipeline.adaptation.page import BeforeAfter, adaptation_page, replace_result, result_section, write_page
+from crossfade.pipeline.adaptation.page import (
+    BeforeAfter,
+    PseudoLabels,
+    adaptation_page,
+    replace_result,
+    result_section,
+    write_page,
+)
 from crossfade.pipeline.adaptation.report import REPORT, Findings, Report
-from crossfade.pipeline.adaptation.steps import PseudoLabels
 from crossfade.pipeline.adaptation.without_checksums import model_seems_whole
 from crossfade.pipeline.adaptation.write import MODEL_FILES, put_in_use
 from crossfade.review.predictions import PREDICTIONS, Predictions

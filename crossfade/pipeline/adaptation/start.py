@@ -2,13 +2,12 @@
 
 import copy
 import json
-import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Self
 
-from crossfade.core.errors import DownloadError, UserError, error_context, unknown_name
+from crossfade.core.errors import UserError, error_context, unknown_name
 from crossfade.core.files import read_note
 from crossfade.data.label_space import OWN, VOID, LabelSpace, label_space_names, load_label_space, plain
 from crossfade.data.rest import rest_class
@@ -25,12 +24,10 @@ from crossfade.models.settings_summary import understood
 from crossfade.models.shipped import model_path
 from crossfade.models.third_party import with_distinct_classes
 from crossfade.pipeline.adaptation.layout import model_folder
-from crossfade.pipeline.config.students import DETAILED, FROZEN, LITE, ON_GPU, STUDENTS, TUNED, WITH_DETAIL
+from crossfade.pipeline.config.students import FROZEN, LITE, STUDENTS, TUNED
 from crossfade.pipeline.named_models import load_named_model
 
-_log = logging.getLogger(__name__)
-
-DEFAULT_MODEL = STUDENTS[LITE].for_streets
+DEFAULT_MODEL = "street-lite0"
 """The source model if neither a model nor classes are given."""
 
 
@@ -42,7 +39,7 @@ class Start:
         space: the classes.
         given: the source model as the user gave it; None if there are only classes.
         model: a copy of it whose classes have distinct names.
-        student: a key of `STUDENTS`; None: the source model itself is trained.
+        student: one of `STUDENTS`; None: the source model itself is trained.
         size: the student's input size, if the user has chosen one for a new student.
     """
 
@@ -66,19 +63,18 @@ class Start:
         """Load the source model, or read the classes if there is none, and say what was understood.
 
         `options` are the arguments of `crossfade.load_model`. Without a model, their `classes` are the classes, or else
-        those of the folder `source`, unless they are the default model's. Those that were `added` in lessons follow.
-        If the user `has_source` and names no model, the default student has a detail branch. An earlier `result` keeps
-        its kind of that student, and the default model as long as that knows the source's classes.
+        those that the folder `source` lists. Those that were `added` in lessons follow. If the user `has_source` and
+        names no model, the student is `TUNED`. An earlier `result` keeps the default model as long as that knows the
+        source's classes.
 
         Raises:
             UserError: the model or the classes cannot be read, or an option needs a model.
         """
         if student is not None and student not in STUDENTS:
             raise unknown_name("student", student, STUDENTS)
-        if student in WITH_DETAIL and not has_source:
+        if student == TUNED and not has_source:
             raise UserError(f"{student} learns its borders from a source: give --source, or choose --student {FROZEN}")
         keeps_default = result is not None and started_from_default(result)
-        with_source = DETAILED if result is not None and _has_frozen_detail(result) else TUNED
         options = {name: value for name, value in options.items() if value is not None}
         size = (options["size"][0], options["size"][1]) if model is None and "size" in options else None
         if model is None and (listed := _listed_classes(options.get("classes"), source, keeps_default)) is not None:
@@ -87,11 +83,11 @@ class Start:
             space = _own_space(listed, added)
             if space.added:
                 print(f"added in crossfade review --teach: {', '.join(space.added)}")
-            alone = "" if has_source and student in (None, *WITH_DETAIL) else ", and no source model"
+            alone = "" if has_source and student in (None, TUNED) else ", and no source model"
             print(f"{len(space.classes)} classes{alone}: {', '.join(space.classes)}", flush=True)
-            return cls(space, None, None, student or (with_source if has_source else FROZEN), size)
-        if model is None and student is None and has_source and _has_dinov2():
-            student = with_source
+            return cls(space, None, None, student or (TUNED if has_source else FROZEN), size)
+        if model is None and student is None and has_source:
+            student = TUNED
         if not isinstance(model, Model):
             name, model = model or DEFAULT_MODEL, load_named_model(model or DEFAULT_MODEL, **options)
             print(understood(model, name), flush=True)
@@ -99,7 +95,6 @@ class Start:
         is_one = {
             LITE: is_default_model(model),
             FROZEN: find_frozen_vit(own.network) is not None,
-            DETAILED: find_detailed(own.network.frame) is not None,
             TUNED: _is_tuned(own),
         }
         student = None if student and is_one[student] else student
@@ -107,22 +102,14 @@ class Start:
 
     @classmethod
     def of_source(cls, listed: ClassList) -> Self:
-        """Start as `of` does from a source alone that has these classes, but keep their ids, and download nothing."""
-        model = load_named_model(DEFAULT_MODEL) if _are_default(listed) else None
-        return cls(_own_space(listed), model, model, TUNED)
+        """Start as `of` does from a source alone that has these classes."""
+        return cls(_own_space(listed), None, None, TUNED)
 
     @property
     def is_sized(self) -> bool:
         """Whether the user has chosen the student's input size."""
         resized = self.given is not None and "size" in self.given.description.get("origins", {})
         return self.size is not None or (self.student is None and resized)
-
-    @property
-    def has_detail(self) -> bool:
-        """Whether the student has a detail branch."""
-        if self.student is None and self.model is not None:
-            return find_detailed(self.model.network.frame) is not None
-        return self.student in WITH_DETAIL
 
     @property
     def is_tuned(self) -> bool:
@@ -136,12 +123,7 @@ class Start:
         """Whether the student is a head on a transformer, with or without a detail branch."""
         if self.student is None and self.model is not None:
             return find_frozen_vit(self.model.network) is not None
-        return self.student in (FROZEN, *WITH_DETAIL)
-
-    @property
-    def is_new(self) -> bool:
-        """Whether the student has no weights worth keeping; only a source model shows that the videos are streets."""
-        return self.student is not None and (self.model is None or not all(street_classes(self.space)))
+        return self.student in (FROZEN, TUNED)
 
     @property
     def is_street(self) -> bool:
@@ -162,24 +144,9 @@ def started_from_default(result: Path) -> bool:
     return own is not None and all(own.get(key) == default[key] for key in ("classes", "trained_on"))
 
 
-def _has_frozen_detail(result: Path) -> bool:
-    description = read_note(model_folder(result, "adapted") / DESCRIPTION) or {}
-    return description.get("trained_on", {}).get("recipe") in (STUDENTS[DETAILED].recipe, ON_GPU[DETAILED].recipe)
-
-
 def _is_tuned(model: Model) -> bool:
     detailed, trained = find_detailed(model.network.frame), model.config.frame.arguments.get("trained_blocks")
     return detailed is not None and trained == len(detailed.coarse.encoder.blocks)
-
-
-def _has_dinov2() -> bool:
-    """Download the student's encoder, or say that the default model, which needs no download, takes its place."""
-    try:
-        load_named_model(STUDENTS[TUNED].for_streets)
-    except DownloadError as error:
-        _log.warning("%s is trained in place of the student on DINOv2, because %s", DEFAULT_MODEL, error)
-        return False
-    return True
 
 
 def _listed_classes(classes: Sequence[str] | None, source: Places, keeps_default: bool) -> ClassList | None:
@@ -194,15 +161,10 @@ def _listed_classes(classes: Sequence[str] | None, source: Places, keeps_default
         return None
     listed, file, notes = stated
     names = json.dumps(dict(enumerate(entry.name for entry in listed.classes)))
-    if _are_default(listed) or (keeps_default and load_label_space(LABELS).knows(names)):
+    if keeps_default and load_label_space(LABELS).knows(names):
         return None
     print(f"assumed: the classes are those of {file}; --classes gives others", *notes, sep="\n")
     return listed
-
-
-def _are_default(listed: ClassList) -> bool:
-    names = [plain(entry.name) for entry in listed.classes if not VOID.fullmatch(plain(entry.name))]
-    return names == [*map(plain, load_label_space(LABELS).classes)]
 
 
 def _own_space(listed: ClassList, added: Sequence[str] = ()) -> LabelSpace:

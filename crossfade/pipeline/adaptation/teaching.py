@@ -18,11 +18,12 @@ from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Manifest
 from crossfade.datasets.given_labels import paths_of
 from crossfade.models.checkpoint_io import read_description
-from crossfade.pipeline.adaptation.adapt import Adapted, adapt_footage
+from crossfade.pipeline.adaptation.adapt import adapt_footage
 from crossfade.pipeline.adaptation.answered import locator
 from crossfade.pipeline.adaptation.arguments import Arguments
-from crossfade.pipeline.adaptation.footage import FOOTAGE, present_videos
-from crossfade.pipeline.adaptation.layout import HISTORY, UNCORRECTED, WORK, teacher_inputs
+from crossfade.pipeline.adaptation.deliver import Adapted
+from crossfade.pipeline.adaptation.footage import present_videos
+from crossfade.pipeline.adaptation.layout import HISTORY, WORK, Parts, teacher_inputs
 from crossfade.pipeline.adaptation.report import Report
 from crossfade.pipeline.adaptation.without_checksums import data_set_seems_whole, teacher_seems_whole
 from crossfade.pipeline.teach import as_inputs
@@ -48,28 +49,28 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
     Raises:
         UserError: the intermediate results or the videos are missing or damaged, or the teacher cannot learn.
     """
-    work = out / WORK
+    parts = Parts.of(out)
     with locked(out):
-        _check(work / FOOTAGE, data_set_seems_whole(work / FOOTAGE))
-        _check(work / "teacher", find_damage(work / "teacher", teacher_seems_whole) is None)
-        folder, options = work / "teacher", fitted_options(work / "teacher")
+        _check(parts.footage, data_set_seems_whole(parts.footage))
+        _check(parts.teacher, find_damage(parts.teacher, teacher_seems_whole) is None)
+        folder, options = parts.teacher, fitted_options(parts.teacher)
         if not isinstance(options, FoundationOptions) or not options.head.point_weight:
             raise UserError(f"the teacher of {out} cannot learn from answers: adapt with the default, a DINOv2 teacher")
         if "answers" in inputs_of(folder):
-            _check(folder := work / UNCORRECTED, find_damage(folder) is None)
-        described, clips = read_description(folder), Manifest.load(work / FOOTAGE).with_labels_of(())
+            _check(folder := parts.uncorrected, find_damage(folder) is None)
+        described, clips = read_description(folder), Manifest.load(parts.footage).with_labels_of(())
         space = LabelSpace(
             described["label_space"], tuple(described["classes"]), np.array(described["colors"], np.uint8), {}
         )
-        space = replace(space, phrases=Understood.read(work / "teacher").given)
+        space = replace(space, phrases=Understood.read(parts.teacher).given)
         target = Domain(clips, None, space, tuple(teacher_inputs(folder)["size"]), ("train",))
-        context = TeacherContext(space, Path(), work / "cache", choose_device(device))
+        context = TeacherContext(space, out, parts.cache, choose_device(device))
         footage = locator(out, present_videos(out), target)
         outlines = FoundationTeacher.load(options, context, folder).outlines(options, context, folder)
         corrector = Corrector(outlines, target, varied_frames(target, options.frames), options.head.point_weight)
         findings = Report.read(out).findings  # a student is pretrained again, so it does not fix the classes
         has_model = options.source_model is not None if findings.pretrained else findings.has_source_model
-        videos, summary = {video.name: video for video in target.videos}, read_note(work / "labels" / LABELS) or {}
+        videos, summary = {video.name: video for video in target.videos}, read_note(parts.labels / LABELS) or {}
         doubts = [((videos[name], k), (x, y)) for name, k, x, y in summary.get("doubts", ()) if name in videos]
         return Lesson(corrector, with_regions(outlines), footage, out / ANSWERS, has_model, doubts)
 

@@ -9,15 +9,16 @@ from crossfade.core.device import choose_device
 from crossfade.core.files import sha256
 from crossfade.data.label_space import LabelSpace
 from crossfade.datasets.folder.config import OwnFolderConfig
-from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, Model, load_model, read_description, save_model
+from crossfade.datasets.footage.config import FootageConfig
+from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, Model, load_model, save_model
 from crossfade.models.frame.third_party import OwnModel
 from crossfade.models.shipped import model_path
 from crossfade.models.third_party import CONFIG, NOTES, PREPROCESSING_FILES, SETTINGS, save_own_model, trained_own_model
 from crossfade.pipeline.adaptation.layout import Choice, model_folder
-from crossfade.pipeline.adaptation.params import NETWORK, PAIR
+from crossfade.pipeline.adaptation.page import PseudoLabels
+from crossfade.pipeline.adaptation.project import Project
 from crossfade.pipeline.adaptation.start import Start
-from crossfade.pipeline.adaptation.steps import PseudoLabels, Work
-from crossfade.pipeline.config.students import MEMORY_RECIPE
+from crossfade.pipeline.config.students import ADAPTED, CONTROL, DISTILLED, FOOTAGE, MEMORY, SOURCE, START
 from crossfade.training.tracking.provenance import read_run, write_run
 
 MODEL_FILES = (DESCRIPTION, CONFIG, WEIGHTS, CARD, SETTINGS, *PREPROCESSING_FILES, "run.json")
@@ -26,10 +27,12 @@ RUN_KEYS = ("stage", "recipe", "seed", "parameters", "precision", "mlflow_run")
 """What a result's model keeps of the run.json of its training."""
 
 
-def write_models(new: Path, before: Model | None, after: Model, given: Model | None, work: Work) -> dict[Choice, Model]:
+def write_models(
+    new: Path, before: Model | None, after: Model, given: Model | None, project: Project
+) -> dict[Choice, Model]:
     """Write the source model, if any, and the adapted model below a new result's folder; return them as they load."""
     models: dict[Choice, Model] = {"adapted": after} if before is None else {"source": before, "adapted": after}
-    return {which: _write_model(model_folder(new, which), model, given, work) for which, model in models.items()}
+    return {which: _write_model(model_folder(new, which), model, given, project) for which, model in models.items()}
 
 
 def write_teacher(new: Path, fitted: Path) -> None:
@@ -40,10 +43,18 @@ def write_teacher(new: Path, fitted: Path) -> None:
             shutil.copyfile(fitted / name, model_folder(new, "teacher") / name)
 
 
-def write_distilled(new: Path, small: Model, adapted: Model, work: Work) -> None:
+def write_memory(new: Path, adapted: Model, project: Project) -> None:
+    """Write the `adapted` model with its memory beside the others."""
+    trained, known = project.model(MEMORY), adapted.description
+    trained_on = known["trained_on"] | {"memory": f"{trained.description['trained_on']['steps']} steps"}
+    description = known | {"model": trained.description["model"], "trained_on": trained_on}
+    remembering = replace(adapted, network=trained.network, description=description)
+    _write_model(model_folder(new, "memory"), remembering, None, project)
+
+
+def write_distilled(new: Path, small: Model, adapted: Model, project: Project) -> None:
     """Write the distilled model beside the others, with the colors, words and licenses of the `adapted` one."""
-    assert small.folder is not None
-    known, run = adapted.description, read_run(small.folder)
+    known, run = adapted.description, read_run(project.folder(DISTILLED))
     trained_on = {key: small.description["trained_on"][key] for key in ("recipe", "initial_weights", "steps", "seed")}
     description = dict(small.description) | {
         "trained_on": {"target": known["trained_on"]["target"], "teacher": "the adapted model", **trained_on},
@@ -53,10 +64,10 @@ def write_distilled(new: Path, small: Model, adapted: Model, work: Work) -> None
         "run": {key: value for key, value in run.items() if key in RUN_KEYS},
     }
     small = replace(small, colors=adapted.colors, description=description)
-    _write_model(model_folder(new, "distilled"), small, None, work)
+    _write_model(model_folder(new, "distilled"), small, None, project)
 
 
-def _write_model(folder: Path, model: Model, given: Model | None, work: Work) -> Model:
+def _write_model(folder: Path, model: Model, given: Model | None, project: Project) -> Model:
     """Write a model into a new folder and return it. One of another library is written as a copy of `given`."""
     if given is not None and isinstance(given.network.frame, OwnModel) and _is_own(model):
         model = trained_own_model(given, model.network).with_steady(model.steady)
@@ -65,7 +76,7 @@ def _write_model(folder: Path, model: Model, given: Model | None, work: Work) ->
     space = LabelSpace(model.label_space, model.classes, model.colors, {})
     notes = {key: model.description[key] for key in NOTES if key in model.description}
     save_model(folder, model.network, model.config, space, model.size, **notes)
-    write_run(folder, choose_device(work.runtime.device), **model.description.get("run", {}))
+    write_run(folder, choose_device(project.runtime.device), **model.description.get("run", {}))
     return load_model(folder)
 
 
@@ -90,30 +101,27 @@ def keep_previous(out: Path, new: Path) -> None:
             shutil.copyfile(earlier / name, model_folder(new, "previous") / name)
 
 
-def as_adapted(trained: Model, start: Start, videos: Sequence[Path], labels: PseudoLabels, work: Work) -> Model:
+def as_adapted(start: Start, videos: Sequence[Path], labels: PseudoLabels, project: Project) -> Model:
     """Give the model that the stages have trained the classes of its source model, and a card in the user's terms."""
-    config = work.config
+    params, trained, network = project.params, project.model(ADAPTED), project.params.network_of(ADAPTED)
     first = start.model if start.student is None else None
-    if first is None and "start" in config.network:
-        first = load_model(model_path(config.network["start"]))
+    if network.start not in (None, START):
+        first = load_model(model_path(str(network.start)))
     names = ", ".join(video.name for video in videos[:10]) + (", …" if len(videos) > 10 else "")
-    with_labels = "without labels" if config.footage.train_labels is None else "with the labels of a few frames"
-    own = [config.source.root, *config.source.more_roots] if isinstance(config.source, OwnFolderConfig) else []
+    footage, data = params.data_sets[FOOTAGE], params.data_sets.get(SOURCE)
+    assert isinstance(footage, FootageConfig)
+    with_labels = "without labels" if footage.train_labels is None else "with the labels of a few frames"
+    own = [data.root, *data.more_roots] if isinstance(data, OwnFolderConfig) else []
     source = ", ".join(root.name for root in own) if own else "rendered streets"
-    student = work.place.model(PAIR, config.recipe, work.seed)
+    pretraining = params.pretraining_of(params.recipes[ADAPTED].network)[1].steps
     trained_on = {
-        **({} if config.source is None else {"source": f"{source}, with labels"}),
+        **({} if data is None else {"source": f"{source}, with labels"}),
         "target": f"{names}, {with_labels}",
-        "teacher": labels.summary["teacher"] or "the source model",
-        "recipe": config.recipe,
-        "steps": config.steps,
-        "seed": work.seed,
-        **({"pretraining": f"{config.pretraining.training.steps} steps on the source"} if config.pretraining else {}),
-        **(
-            {"memory": f"{MEMORY_RECIPE}, {config.memory.steps} steps"}
-            if config.memory and trained.network.memory
-            else {}
-        ),
+        "teacher": labels.summary["teacher"],
+        "recipe": ADAPTED,
+        "steps": getattr(params.recipes[ADAPTED].method, "steps", params.training_of(ADAPTED).steps),
+        "seed": project.seed,
+        **({"pretraining": f"{pretraining} steps on the source"} if pretraining else {}),
     }
     known = {} if first is None else first.description
     licenses = dict(known.get("licenses", {"data of the source model": "not recorded"} if first else {}) or {})
@@ -121,26 +129,27 @@ def as_adapted(trained: Model, start: Start, videos: Sequence[Path], labels: Pse
     description = {key: value for key, value in known.items() if key not in ("imported", "weights")} | {
         "model": trained.description["model"],
         "trained_on": trained_on,
-        "checkpoint": read_description(student)["checkpoint"],
+        "checkpoint": trained.description["checkpoint"],
         "licenses": licenses,
         "steady": True,
         "words": {name: [*phrases] for name, phrases in start.space.phrases.items()},
-        "run": {key: value for key, value in read_run(student).items() if key in RUN_KEYS},
+        "run": {key: value for key, value in read_run(project.folder(ADAPTED)).items() if key in RUN_KEYS},
     }
+    size = params.pairs[project.pair.name].size
     if start.student is None and start.model is not None:
-        return replace(start.model, network=trained.network, size=config.size, description=description, folder=None)
-    return replace(trained, size=config.size, colors=start.space.overlay_colors, description=description, folder=None)
+        return replace(start.model, network=trained.network, size=size, description=description, folder=None)
+    return replace(trained, size=size, colors=start.space.overlay_colors, description=description, folder=None)
 
 
-def as_pretrained(adapted: Model, work: Work) -> Model:
-    """Load the student as it was before it saw the footage, with the colors, words and size of the `adapted` one."""
-    folder, known = work.place.pretrained(PAIR, NETWORK, work.seed), adapted.description
-    model = load_model(folder)
+def as_control(adapted: Model, project: Project) -> Model:
+    """Load the control, with the colors, words and size of the `adapted` model."""
+    model, known = project.model(CONTROL), adapted.description
+    trained_on = {key: known["trained_on"][key] for key in ("source", "pretraining", "seed")}
     description = dict(known) | {
         "model": model.description["model"],
-        "trained_on": {key: known["trained_on"][key] for key in ("source", "pretraining", "seed")},
+        "trained_on": trained_on | {"recipe": CONTROL, "steps": project.params.training_of(CONTROL).steps},
         "checkpoint": model.description["checkpoint"],
         "licenses": {name: terms for name, terms in known["licenses"].items() if name != "footage"},
-        "run": {key: value for key, value in read_run(folder).items() if key in RUN_KEYS},
+        "run": {key: value for key, value in read_run(project.folder(CONTROL)).items() if key in RUN_KEYS},
     }
     return replace(adapted, network=model.network, description=description)

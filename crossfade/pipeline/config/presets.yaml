@@ -4,33 +4,7 @@
 # DVC does not read this file. After changing a value of a preset, raise PRESETS in crossfade/core/versions.py.
 
 networks:
-  dinov2_detail:       # a head on a frozen DINOv2 and a branch on the pixels; params.yaml adds `shrink` for large frames
-    kind: detailed_vit
-    encoder: vit_small_patch14_dinov2
-    pretraining:
-      method: &on_source
-        name: supervised
-        rare_classes: {temperature: 0.1, uniform: 0.5}
-        class_balance: 0.25
-        aux_weight: 0.5   # the head's own logits, which a memory of key frames learns from
-        dice_weight: 1.0
-        geometric: {scale: [0.9, 1.4]}
-        photometric: &source_colors {brightness: 0.5, contrast: 0.5, saturation: 0.6, gamma: 0.5, noise: 0.02, blur_sigma: [0.3, 1.2]}
-      training: &detail_training
-        steps: 240
-        batch: 2
-        crop: [224, 224]
-        balanced_crop: true
-        keep_aspect: true
-        precision: fastest
-        optimizer: {name: muon, lr: 2.0e-3, encoder_multiplier: 0.005, head_multiplier: 1.0, frozen_stride: 0, warmup: 10, clip_norm: 0.0}
-  dinov2_base_detail:  # the same for a GPU, on which it has not been run; the encoder's rate is near that of VFM-UDA++
-    preset: dinov2_detail
-    encoder: vit_base_patch14_dinov2
-    trained_blocks: 6
-    pretraining:
-      training: &gpu_training {steps: 4000, batch: 8, crop: [448, 448], optimizer: {warmup: 150}}
-  dinov2_tuned:        # the network of `dinov2_detail` with an encoder that learns after the pretraining
+  dinov2_tuned:        # DINOv2 with a head and a branch on the pixels; params.yaml adds `shrink` for large frames
     kind: detailed_vit
     encoder: vit_small_patch14_dinov2
     trained_blocks: 12
@@ -39,7 +13,7 @@ networks:
         name: mean_teacher
         new_head: true
         rare_classes: {temperature: 0.1, uniform: 0.5}
-        photometric: *source_colors
+        photometric: {brightness: 0.5, contrast: 0.5, saturation: 0.6, gamma: 0.5, noise: 0.02, blur_sigma: [0.3, 1.2]}
       training: &tuning
         steps: 240
         batch: 2
@@ -47,7 +21,7 @@ networks:
         keep_aspect: true
         precision: fastest
         optimizer: &rates {name: muon_adamw, lr: 1.0e-3, encoder_multiplier: 0.02, layer_decay: 0.9, head_multiplier: 1.0, detail_multiplier: 10.0, frozen_stride: 0, warmup: 10, clip_norm: 1.0}
-  dinov2_base_tuned:   # the same for a GPU, on which it has not been run
+  dinov2_base_tuned:   # the same for a GPU
     preset: dinov2_tuned
     encoder: vit_base_patch14_dinov2
     pretraining:
@@ -65,18 +39,16 @@ teachers:
   dinov2:
     kind: foundation   # a frozen encoder, and a head that is trained on the source and adapts to the target
     encoder: dinov2-base
-    optional: true     # if it cannot be downloaded, fall back to dinov2-small, then to the source model
     source_frames: 16
     frames: 40         # number of target frames to pseudo-label, chosen for diversity
     refine: {edges: 5, start_weight: 0.25, surfaces_only: true}
     propagate: 2       # warp each pseudo-label to this many frames before and after, by optical flow
-  dinov2_names: &any_classes   # for any classes: it also reads their names, and is not ensembled with the source model
+  dinov2_names:        # for any classes: it also reads their names, and is not ensembled with the source model
     preset: dinov2
     encoder: dinov2    # the small one, whose features the student reuses; the base model if rendered streets join
     names: siglip2-base
     regions: sam2.1-tiny
     source_frames: 24
-    towns: 12          # rendered street scenes, which join the source only if the classes and the target are a street's
     refine: {start_weight: 0.0, spatial_prior: 0.0, surfaces_only: false, islands: 0.0}
 
 recipes:               # params.yaml adds the `network`
@@ -109,44 +81,6 @@ recipes:               # params.yaml adds the `network`
   dinov2_head:         # a head on a frozen transformer learns from the same pseudo-labels and the source, in seconds
     steady: true
     method: {name: frozen_head, teacher: {kind: pseudo_labels, name: dinov2}}
-  detail_source:       # the control of the next one: the pretraining of `dinov2_detail` goes on for as many steps
-    steady: true
-    method:
-      <<: *on_source
-      batch_norm: {statistics: source, student: fixed}
-    training:
-      <<: *detail_training
-      optimizer: &slower {name: muon, lr: 1.0e-3, encoder_multiplier: 0.01, head_multiplier: 1.0, frozen_stride: 0, warmup: 10, clip_norm: 0.0}
-      seed_offset: 1000   # other crops than those of the pretraining
-  detail_stcl:         # STCL's mixing for `dinov2_detail`, on pseudo-labels in which that network votes beside the teacher
-    steady: true
-    method:
-      name: stcl
-      teacher: {kind: pseudo_labels, name: dinov2, class_balance: 0.25, deploy: student}
-      labels: {weighting: none}
-      whole_frames: 1.0    # every step trains on the unmixed target,
-      alternate: true      # and on one of the two mixed domains in turn
-      source_weight: 0.0
-      rare_classes: {temperature: 0.1, uniform: 0.5}
-      class_balance: 0.25
-      aux_weight: 0.5
-      dice_weight: 1.0
-      mixing: {directions: [S->S, S->T], long_tail: 0}
-      feature_blend: {level: "off"}
-      alignment: {kind: "off"}
-      color_transfer_probability: 0.0   # the look enters through the restyled source model, where the vote judges it
-      augment: by_domain
-      source_geometric: {scale: [0.9, 1.4]}
-      source_photometric: *source_colors
-      mix_photometric: {brightness: 0.2, contrast: 0.2, saturation: 0.2, hue: 0.02, gamma: 0.1, grayscale: 0.0, blur: 0.0, noise: 0.0}
-      batch_norm: {statistics: source, student: fixed}
-    training:
-      <<: *detail_training
-      optimizer: *slower
-  base_detail_stcl:    # the same for `dinov2_base_detail`, whose encoder learns, so that no features can be cached
-    preset: detail_stcl
-    method: {whole_frames: 0.0, self_training: 1.0, alignment: {kind: mmd, spans: [1]}}
-    training: *gpu_training
   tuned_source:        # the control of the next one: its steps and the recolored student's, on the source alone
     steady: true
     method: {<<: *averaged, new_head: false}
@@ -190,60 +124,3 @@ recipes:               # params.yaml adds the `network`
       keep_aspect: true
       precision: fastest
       optimizer: {name: adamw, lr: 2.0e-4, encoder_multiplier: 1.0, head_multiplier: 40.0, frozen_stride: 0, warmup: 20, power: 1.0, clip_norm: 1.0}
-
-# What `adapt` and `init` change in the recipe of the experiment `footage`; no stage reads this section. Those that apply
-# override each other in this order, and a result's settings.yaml names them. `stcl` and `head` are the methods of the
-# two students, and `towns` is the rendered source.
-adapt:
-  any_classes:         # there is no source model for streets
-    teacher: *any_classes
-  street_with_names:   # there is one, but rendered streets are not its source
-    teacher: {names: siglip2-base}
-  frozen_student:      # a neighboring frame would cost its encoder as much as a new one, and teach less
-    teacher: {propagate: 0}
-  tuned_student:       # it draws rare things too large, and more so if their rims are unlabeled
-    teacher:
-      rules: {patch_weight: 1.0}   # where regions fail, the detail branch draws the outlines
-      vote:
-        candidates: [teacher, refined_teacher, recolored]
-        scored_frames: 40   # with 8, the choice of frames can decide a close vote
-        prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
-        dispute: 1.0
-  trained_head:        # it has learned from many frames before
-    head: {lr: 3.0e-4, keep_statistics: true}
-  target_alone:        # there are no labels to mix in
-    head: {source_weight: 0.0}
-  new_student:         # a new lite0 has no source model to stay close to
-    stcl: {guards: {start_share: 0.0}, batch_norm: {statistics: target, student: batch}}
-    training: {optimizer: {lr: 1.0e-3, frozen_stride: 4}}
-  other_model:         # the faster head was chosen for street-lite0 alone
-    training: {optimizer: {head_multiplier: 1.0}}
-  transformer:
-    training: {optimizer: {encoder_multiplier: 0.1}}
-  other_library:       # such a model has more to learn than one of crossfade's
-    training: {steps: 800}
-  distilled_source:    # the user's source shows more scenes than a little footage does; it doubles the time of a step
-    distilled: {method: {source_weight: 0.5}}
-  distilled_objects:   # there is no source, so a few scenes are all that the small network would know as background
-    distilled:
-      method: {shapes: 0.6, start_share: 0.25}
-      training: {optimizer: {encoder_multiplier: 0.2}}   # at the full rate, it forgets what else objects look like
-  distilled_street:    # the small network starts from street-lite0, so it is only fine-tuned
-    distilled:
-      method: {batch_norm: {statistics: source, student: fixed}}
-      training: {optimizer: {encoder_multiplier: 1.0, head_multiplier: 3.0, frozen_stride: 8}}
-  gpu:
-    footage: {clips: 600}
-    towns: {splits: {train: {videos: 400}}}
-    teacher:
-      frames: 300
-      label_every: 4   # a frame of every clip
-      source_frames: 400
-      size: [640, 848]
-      head: {source_steps: 2000, target_steps: 400, patches: 192000}
-    training: {steps: 1200, batch: 8}   # as many crops as in the longest training that was measured on a CPU
-    head: {steps: 3000, frames: 600, source_frames: 400}
-    memory: {steps: 1200, clips: 96}
-    distilled: {method: {distillation: {teacher: {offline: {frames: 2400}}}}, training: {steps: 8000, batch: 16}}
-  long:                # from 1,200 steps on, rendered streets keep a student from forgetting
-    stcl: {guards: {start_share: 0.25}}

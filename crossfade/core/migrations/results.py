@@ -1,0 +1,58 @@
+"""Move the intermediate files of a result that `crossfade adapt` wrote up to 0.8.0 to their places in a project."""
+
+from pathlib import Path
+
+from crossfade.core.files import read_note, write_json
+from crossfade.core.results import locked
+
+WORK = ".work"
+
+
+def upgrade_result(result: Path) -> None:
+    """Move what lessons, `pick` and the next adaptation read; an interrupted call can be repeated.
+
+    The students and the candidates stay where they are: their copies in `models/` are what the result delivers, and the
+    next adaptation trains its own.
+    """
+    work, artifacts = result / WORK, result / "artifacts"
+    arguments = read_note(work / "arguments.json") or {}
+    seed = arguments.get("values", {}).get("seed", 0)
+    pretrained = artifacts / f"pretrained/own/seed-{seed}"
+    places = {
+        "teacher": pretrained / "dinov2.teacher",
+        "labels": pretrained / "dinov2.student.labels",
+        "uncorrected_teacher": artifacts / f"checkpoints/uncorrected/own/dinov2-{seed}",
+        "cache": artifacts / "checkpoints/predictions",
+        "source_model": result / "source_model",
+        "paths.yaml": result / "paths.yaml",
+        "footage": artifacts / "data/footage",
+    }
+    if not any((work / name).exists() for name in places):
+        return
+    with locked(result):
+        if (work / "footage").is_dir():
+            _note_videos(work)
+            # Without a record, the clips would count as those of any videos.
+            write_json(artifacts / "data/.footage.made_of.json", {"inputs": None, "result": None})
+        if arguments.get("values", {}).get("student") == "dinov2-detail":
+            arguments["values"]["student"] = None
+            write_json(work / "arguments.json", arguments, checked=True)
+        for name, place in places.items():
+            if (work / name).exists() and not place.exists():
+                place.parent.mkdir(parents=True, exist_ok=True)
+                (work / name).rename(place)
+
+
+def _note_videos(work: Path) -> None:
+    """Say which videos the clips are from. Up to 0.3.0, only the patterns that were typed are known."""
+    inputs = (read_note(work / "footage/inputs.json") or {}).get("inputs")
+    paths = (read_note(work / "footage/videos.json") or {}).get("paths")
+    if inputs is None or (paths is None and "contents" in inputs):  # the reader reports the damage
+        return
+    options = inputs["options"]
+    if paths is None:
+        known = {"patterns": options["videos"], "names": [name for name, *_ in inputs["files"]]}
+    else:
+        batches = options.get("batches") or [0] * len(paths)
+        known = {"videos": [*map(list, zip(paths, inputs["contents"], batches, strict=True))]}
+    write_json(work / "videos.json", known | {"rate": options["rate"]}, checked=True)
