@@ -13,12 +13,12 @@ import pytest
 import torch
 from crash.commands import COMMANDS, answers_in, last_answer, prepare, result_in
 from crash.tracing import ERRORS, SYNC, Call, restore, run, start, temporaries, wait
+from crossfade.review.server import ReviewServer
 from helpers.quick_adaptation import make_quick
 
 from crossfade.core import lease
 from crossfade.data import manifest_io
 from crossfade.pipeline.adaptation import compare
-from crossfade.review.server import ReviewServer
 
 pytestmark = [pytest.mark.slow, pytest.mark.forks, pytest.mark.usefixtures("needs_strace")]
 

@@ -1,6 +1,6 @@
 """The folder that `crossfade adapt` writes, and how the user changes which model it holds."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 from shlex import quote
@@ -24,7 +24,9 @@ from crossfade.pipeline.adaptation.report import REPORT, Findings, Report
 from crossfade.pipeline.adaptation.without_checksums import model_seems_whole
 from crossfade.pipeline.adaptation.write import MODEL_FILES, put_in_use
 from crossfade.review.predictions import PREDICTIONS, Predictions
-from crossfade.teachers.answers.file import Answer
+
+OF_EARLIER_REVIEWS = (PREDICTIONS, ".clips.zip")
+"""Files that results up to 0.8.0 have about their models, and which therefore go with these."""
 
 
 def is_result(folder: Path) -> bool:
@@ -36,32 +38,28 @@ def is_result(folder: Path) -> bool:
 def replacing_result(out: Path) -> AbstractContextManager[Path]:
     """Yield the folder for a new result, which then replaces all of the earlier one in the locked folder `out`."""
     models = [f"{MODELS}/{which}" for which in ("adapted", "source", "teacher", "previous", "distilled")]
-    return replacing(out, [REPORT, *MODEL_FILES, *models, f"{WORK}/{HISTORY}"])
+    return replacing(out, [REPORT, *MODEL_FILES, *models, f"{WORK}/{HISTORY}", *OF_EARLIER_REVIEWS])
 
 
 def write_result(
     out: Path,
     new: Path,
     findings: Findings,
-    predictions: Predictions,
     shown: BeforeAfter,
     title: str,
     footage: Sequence[str],
     taught: str,
     force: bool,
     labels: PseudoLabels,
-    learned: Collection[Answer],
-    has_labels: bool = False,
+    is_corrected: bool = False,
 ) -> Report:
     """Choose one of the two models in `new`, which will replace the result in `out`, and add the report and the page.
 
     `footage` and `taught` are sentences for the page, which also shows the pseudo-`labels`. `force` keeps the adapted
-    model whatever the verdict is. `has_labels` says that it has learned from labeled frames.
+    model whatever the verdict is. `is_corrected` says that it has learned from labeled frames or answers.
     """
-    predictions.save(new / PREDICTIONS)
     force = force or not findings.has_source_model
     # What a person has labeled or taught outweighs a loss of scale consistency.
-    is_corrected = has_labels or any(answer.review is None for answer in learned)
     favored: Choice = "adapted" if findings.pretrained and is_corrected else findings.favored
     flicker = {"flicker": shown.flicker and Scores.of(shown.flicker), "smoothed": shown.smoothed}
     report = Report(
