@@ -1,13 +1,11 @@
-"""`crossfade adapt` in about a second, for tests that repeat it often, and a person who answers its review."""
+"""`crossfade adapt` in about a second, for tests that repeat it often."""
 
-from functools import cache
 from pathlib import Path
 
 import cv2
 import numpy as np
 import torch
-import yaml
-from helpers.small_adaptation import make_small, small_experiment
+from helpers.small_adaptation import change_plans, make_small
 from torch.optim.swa_utils import update_bn
 
 from crossfade.core.files import write_png
@@ -16,26 +14,16 @@ from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
-from crossfade.pipeline import durations
-from crossfade.pipeline.adaptation import config, page
+from crossfade.pipeline.adaptation import page
 from crossfade.pipeline.adaptation.adapt import adapt_footage
 from crossfade.training.config import Runtime
 
 
-@cache
-def quick_experiment(name):
-    """The small experiment, with a held-out clip in each video of three clips."""
-    raw = yaml.safe_load(small_experiment(name))
-    raw["data_sets"][raw["pairs"]["street_footage"]["target"]]["validation"] = 0.34
-    return yaml.safe_dump(raw, sort_keys=False)
-
-
 def make_quick(patch):
-    """Until the patch ends, adaptations are small, show two frames, and do not probe the machine."""
+    """Until the patch ends, adaptations are small, show two frames, and hold out a clip of each video of three."""
     make_small(patch)
-    patch.setattr(config, "experiment_text", quick_experiment)
+    change_plans(patch, {"always": {"footage": {"validation": 0.34}}})
     patch.setattr(page, "VIDEO_FRAMES", 2)
-    patch.setattr(durations, "_seconds", lambda work: 0.01)
 
 
 def write_model(folder, seed=0):
@@ -73,11 +61,3 @@ def adapt(folder, *videos, steps=1, **options):
     paths, runtime = [str(folder / video) for video in videos or ["drive.mp4"]], Runtime(device="cpu")
     model = str(folder / "start")
     return adapt_footage(paths, folder / "adapted", 3.0, 0, runtime, 0, True, model, steps=steps, **options)
-
-
-def answer(review, count, siding_with=0):
-    """Answer the next points with the class of the model (0) or the baseline (1)."""
-    points = review.open_points()[:count]
-    assert len(points) == count
-    for point in points:
-        review.answer(point, 0, review.predictions.classes[review.predictions.labels[siding_with][point]])

@@ -1,21 +1,20 @@
 """`crossfade adapt` in seconds: tiny frames, a few steps, and a tiny random transformer as the teacher's encoder."""
 
+from contextlib import nullcontext
 from dataclasses import replace
+from pathlib import Path
 
 import cv2
 import numpy as np
-import yaml
 from helpers.tiny_sam import tiny_sam
 from helpers.tiny_siglip import tiny_siglip
 
-from crossfade.core.yaml_files import parse
 from crossfade.datasets.street import towns
 from crossfade.media.video.writer import FAST_CODEC, VideoWriter
-from crossfade.pipeline.adaptation import compare, config, page, settings, start, steps
-from crossfade.pipeline.config import presets
-from crossfade.pipeline.config.experiments import experiment_text
-from crossfade.pipeline.config.presets import merged, preset, read_presets
-from crossfade.pipeline.config.students import DETAILED, FROZEN, LITE, MEMORY_RECIPE, STUDENTS, TUNED
+from crossfade.pipeline import in_process
+from crossfade.pipeline.adaptation import compare, page, plan, sizes, start
+from crossfade.pipeline.adaptation.plan import read_plans
+from crossfade.pipeline.config.presets import merged
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.teachers import sources
 from crossfade.teachers.published import Helper
@@ -29,28 +28,42 @@ TEACHER = {
     "frames": 4,
     "head": {"source_steps": 3, "target_steps": 2, "batch": 16},
 }
+VIT, CNN = ({"encoder": name, "pretrained": False} for name in ("test_vit", "test_efficientnet"))
+SMALL = {
+    "always": {
+        "size": [48, 64],
+        "streets": {"size": [48, 64], "splits": {"train": {"videos": 3}}},
+        "teacher": TEACHER,
+        "memory": {"method": {"steps": 2, "clips": 2}},
+        "distilled": {"network": CNN | {"channels": 8}},
+    },
+    "recipes": {
+        "source": {"network": VIT | {"trained_blocks": 6}},
+        "names": {"network": VIT},
+        "model": {"network": CNN, "adapted": {"training": {"steps": 4, "crop": [48, 64]}}},
+    },
+    "cases": {"other_library": {"adapted": {"training": {"steps": 4}}}},
+}
+"""What changes in plans.yaml."""
+
+PARTS = {
+    "footage": "data/footage",
+    "source": "data/source",
+    "teacher": "pretrained/own/seed-0/dinov2.teacher",
+    "uncorrected": "checkpoints/uncorrected/own/dinov2-0",
+    "cache": "checkpoints/predictions",
+    **{name: f"models/own/{name}/seed-0" for name in ("control", "adapted", "distilled", "memory")},
+}
+OF_NETWORK = {"pretrained": "{}", "candidates": "dinov2.{}.candidates", "labels": "dinov2.{}.labels"}
 
 
-def small_experiment(name):
-    raw = parse(experiment_text(name))
-    pair = raw["pairs"]["street_footage"]
-    source = raw["data_sets"][pair["source"]]
-    pair["size"] = source["size"] = raw["adaptation"]["crop"] = [48, 64]
-    source["splits"]["train"]["videos"] = 3
-    raw["recipes"]["dinov2_stcl"]["training"] = {"steps": 4}
-    raw["teachers"]["dinov2"] |= TEACHER
-    return yaml.safe_dump(raw, sort_keys=False)
-
-
-def small_preset(section, name):
-    if name == MEMORY_RECIPE:
-        return preset(section, name) | {"method": {"steps": 2, "clips": 2}}
-    return preset(section, name)
-
-
-def small_presets():
-    small = {"any_classes": {"teacher": {"encoder": TEACHER["encoder"]}}, "other_library": {"training": {"steps": 4}}}
-    return merged(read_presets(), {"adapt": small})
+def part(out, name):
+    """The folder in which a stage of a result writes."""
+    artifacts = Path(out) / "artifacts"
+    if name in PARTS:
+        return artifacts / PARTS[name]
+    network = "dinov2_small" if "dinov2_small" in (Path(out) / "params.yaml").read_text() else "student"
+    return artifacts / "pretrained/own/seed-0" / OF_NETWORK[name].format(network)
 
 
 def small_model(name, **given):
@@ -59,37 +72,36 @@ def small_model(name, **given):
     return replace(model, size=(36, 48)) if name == "street-lite0" else model
 
 
-def make_small(patch):
-    """Until the patch ends, adaptations are small."""
-    patch.setattr(config, "experiment_text", small_experiment)
-    patch.setattr(settings, "read_presets", small_presets)
-    patch.setattr(settings, "TEACHER_PIXELS", (48 * 64, 96 * 128))
+def change_plans(patch, changes):
+    """Until the patch ends, plans.yaml has further changes."""
+    changed = merged(plan.read_plans(), changes)
+    patch.setattr(plan, "read_plans", lambda: plan._plain(changed))
+
+
+def make_small(patch, whole=False):
+    """Until the patch ends, adaptations are small. Unless they are `whole`, they skip DVC, the scores and the table."""
+    patch.setattr(plan, "read_plans", read_plans)
+    change_plans(patch, SMALL)
+    patch.setattr(sizes, "TEACHER_PIXELS", (48 * 64, 96 * 128))
     patch.setattr(compare, "MAX_HELD_OUT_FRAMES", 3)
     patch.setattr(start, "load_named_model", small_model)
-    patch.setattr(steps, "TIMED_STEPS", 2)
     patch.setattr(towns, "SIZE", (48, 64))
-    patch.setattr(settings, "preset", small_preset)
     patch.setattr(Helper, "folder", lambda self, name, root: tiny_siglip() if self.option == "names" else tiny_sam())
     patch.setattr(sources, "MIN_RESEMBLANCE", -1.0)  # random features say nothing about the scene
-    for name, encoder in ((DETAILED, "test_vit"), (FROZEN, "test_vit"), (LITE, "test_efficientnet")):
-        network = {**STUDENTS[name].network, "encoder": encoder, "pretrained": False}
-        patch.setitem(STUDENTS, name, STUDENTS[name]._replace(network=network))
-    tuned = {**STUDENTS[TUNED].network, "encoder": "test_vit", "pretrained": False, "trained_blocks": 6}
-    patch.setitem(STUDENTS, TUNED, STUDENTS[TUNED]._replace(network=tuned))
     patch.setattr(page, "BROWSER_CODEC", FAST_CODEC)
-
-
-def make_distilled_small(patch):
-    """Until the patch ends, the distilled model has a tiny random encoder, which needs no download."""
-    tiny = {"networks": {"mobilenet": {"encoder": "test_efficientnet", "pretrained": False, "channels": 8}}}
-    patch.setattr(presets, "read_presets", lambda: merged(read_presets(), tiny))
+    if not whole:
+        patch.setattr(in_process, "entered_into_graph", lambda *_: nullcontext([]))
+        patch.setattr(in_process, "score", lambda *_, **__: "not scored")
+        patch.setattr(in_process, "compare_pair", lambda workspace, params, pair: workspace.report(pair))
+        patch.setattr(in_process, "record_report", lambda *_: None)
 
 
 def finished_steps(out):
     """When each step of an adaptation has last finished, without the copies that a source model passes through."""
-    notes = [out / ".work" / step / "inputs.json" for step in ("footage", "source", "teacher", "labels")]
-    notes += [out / ".work" / step / "run.json" for step in ("student", "memory")]
-    return {note.parent.name: note.stat().st_mtime_ns for note in notes if note.is_file()}
+    notes = {step: part(out, step) / "manifest.parquet" for step in ("footage", "source")}
+    notes |= {step: part(out, step) / "inputs.json" for step in ("teacher", "labels")}
+    notes |= {step: part(out, step) / "run.json" for step in ("adapted", "memory")}
+    return {step: note.stat().st_mtime_ns for step, note in notes.items() if note.is_file()}
 
 
 def write_pan(path, frames):
