@@ -92,7 +92,7 @@ def project(tmp_path_factory):
 def test_examples(name, project, monkeypatch):
     monkeypatch.chdir(project)
     (example,) = doctest.DocTestFinder(recurse=False).find(
-        EXAMPLES[name], name, globs={**PUBLIC, "np": np, "nn": torch.nn}
+        EXAMPLES[name], name, globs={**PUBLIC, "np": np, "nn": torch.nn, "Path": Path}
     )
     assert example.examples
     assert doctest.DocTestRunner().run(example).failed == 0
