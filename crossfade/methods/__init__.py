@@ -5,8 +5,7 @@ from typing import Any
 
 from crossfade.core.errors import UserError, unknown_name
 from crossfade.core.registry import load_classes
-from crossfade.data.clip import ClipNeeds
-from crossfade.methods.base import Method, MethodConfig, StepOutput
+from crossfade.methods.base import Method, MethodConfig
 from crossfade.models.video_network import VideoNetwork
 
 _CLASSES = {
@@ -109,10 +108,8 @@ def trains_no_key_frames(name: str) -> str:
 
 __all__ = [
     "METHODS",
-    "ClipNeeds",
     "Method",
     "MethodConfig",
-    "StepOutput",
     "build_method",
     "method_config",
     "reads_too_much",

@@ -22,7 +22,7 @@ from crossfade.models.video_network import VideoNetwork, VideoOutput
 
 
 class AdventConfig(AdversarialConfig):
-    """Options of `advent`; see also AdversarialConfig. The auxiliary head's target term has a fifth of the weight.
+    """Options of `advent`. The auxiliary head's target term has a fifth of the weight.
 
     Attributes:
         form: "entropy": the target's entropy is minimized (MinEnt); "adversarial": a discriminator classifies the

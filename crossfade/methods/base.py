@@ -31,6 +31,7 @@ from crossfade.core.validation import Section
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.dataset import Clips
 from crossfade.data.transforms.geometric import Placement
+from crossfade.methods.components.forward import needs_of
 from crossfade.models.losses.cross_entropy import balanced_weights
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.config import OfflineConfig, TeacherSource
@@ -195,7 +196,7 @@ class Method(ABC):
 
         By default, the clips are as long as the network's input.
         """
-        return ClipNeeds.of(self.network.past, labels=True, optical_flow=self.network.uses_optical_flow)
+        return needs_of(self.network, labels=True)
 
     @property
     def target_needs(self) -> ClipNeeds | None:
@@ -203,7 +204,7 @@ class Method(ABC):
 
         The clips have no labels, except for the oracle, which trains on the target's ground truth.
         """
-        return ClipNeeds.of(self.network.past, labels=False, optical_flow=self.network.uses_optical_flow)
+        return needs_of(self.network, labels=False)
 
     @property
     def schedule(self) -> Schedule | None:

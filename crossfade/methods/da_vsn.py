@@ -37,11 +37,11 @@ from crossfade.models.video_network import VideoNetwork
 
 
 class DAVSNConfig(AdversarialConfig):
-    """Options of `da_vsn`; see also AdversarialConfig. `weight` is the paper's λ_u.
+    """Options of `da_vsn`. `weight` is the paper's λ_u.
 
     Attributes:
         propagate: How the previous prediction reaches the current frame: "warp" samples it backward along the optical
-            flow, where that is valid; "splat" pushes it forward to the nearest pixel (published), see `splat`.
+            flow, where that is valid; "splat" pushes it forward to the nearest pixel (published).
     """
 
     name: Literal["da_vsn"] = "da_vsn"

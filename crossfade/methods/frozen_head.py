@@ -22,7 +22,7 @@ from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.methods.base import Method, MethodConfig, Schedule, StepOutput
 from crossfade.methods.components.forward import for_encoder
 from crossfade.models.frozen.encoder import find_frozen_vit, frozen_vit
-from crossfade.models.frozen.features import FeatureCache
+from crossfade.models.frozen.features import FeatureCache, as_image
 from crossfade.models.frozen.patches import MAX_PATCHES, WARMUP_STEPS, Patches, labeled_loss
 from crossfade.models.frozen.precision import Precision
 from crossfade.models.video_network import VideoNetwork
@@ -142,13 +142,12 @@ def _distinct_frames(batches: Iterable[Clip], count: int) -> list[LabeledFrame]:
 
 
 def _frames(clip: Clip) -> dict[str, LabeledFrame]:
-    images = (255 * clip.now).round().to("cpu", torch.uint8).permute(0, 2, 3, 1).contiguous().numpy()
+    images = map(as_image, clip.now)
     return dict(zip(clip.names, zip(images, clip.labels_now.to("cpu", torch.uint8).numpy(), strict=True), strict=True))
 
 
 def _patches(frames: Sequence[LabeledFrame], features: FeatureCache, name: str) -> Patches:
     """Encode labeled frames, and keep as many of their patches as a domain may have in memory."""
-    features.check_room("student", [features.entry(image.shape, image.copy) for image, _ in frames])
     images, parts = [image for image, _ in frames], []
     encoded = parallel_map(features.of, images, takes_threads(features.model.mean.device))
     with ProgressBar(f"student: features of the {name}", len(frames)) as bar:

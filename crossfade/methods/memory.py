@@ -148,7 +148,6 @@ class TrainMemory(Method):
         images = [shot.frames[k].permute(1, 2, 0).contiguous().cpu().numpy() for shot in shots for k in (0, -1)]
         grid, device = grid_of(images[0].shape), model.mean.device
         cache = FeatureCache(model, self.cache, Precision.fastest(device))
-        cache.check_room("memory", [cache.entry(image.shape, image.copy) for image in images])
         with ProgressBar("memory: key frames", len(images)) as bar:
             for features in parallel_map(cache.of, images, takes_threads(device)):
                 output = self.network.frame.decode({model.stride: features[None].to(device, torch.float32)})

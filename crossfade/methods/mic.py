@@ -30,7 +30,7 @@ from crossfade.models.video_network import VideoNetwork
 
 
 class MICConfig(SelfTrainingMethodConfig, WeightingConfig, MICPartsConfig):
-    """Options of `mic`; see also SelfTrainingMethodConfig, WeightingConfig and MICPartsConfig.
+    """Options of `mic`.
 
     Attributes:
         classes: The number of source classes that are pasted, or "half" of those in the frame.

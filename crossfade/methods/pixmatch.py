@@ -31,7 +31,7 @@ from crossfade.methods.components.self_training_method import (
 
 
 class PixMatchConfig(PseudoLabelMethodConfig):
-    """Options of `pixmatch`; see also SelfTrainingMethodConfig.
+    """Options of `pixmatch`.
 
     Attributes:
         labels: Pseudo-labels of the clean view; `labeler` is "self" (published) or "ema".

@@ -41,7 +41,7 @@ from crossfade.models.video_network import VideoNetwork
 
 
 class QuadMixConfig(SelfTrainingMethodConfig, WeightingConfig, MICPartsConfig):
-    """Options of `quadmix`; see also SelfTrainingMethodConfig, WeightingConfig and MICPartsConfig.
+    """Options of `quadmix`.
 
     Attributes:
         switch: Fraction of the steps that use plain ClassMix (published: 0.15 for GTA, 0.25 for SYNTHIA).

@@ -29,7 +29,7 @@ from crossfade.models.video_network import VideoNetwork
 
 
 class SelfTrainingConfig(SelfTrainingMethodConfig, WeightingConfig):
-    """Options of `self_training`; see also SelfTrainingMethodConfig and WeightingConfig.
+    """Options of `self_training`.
 
     Attributes:
         classes: The number of source classes that are pasted, or "half" of those in the frame; 0: no mixing.

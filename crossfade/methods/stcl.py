@@ -73,7 +73,7 @@ from crossfade.models.video_network import VideoNetwork, VideoOutput
 
 
 class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
-    """Options of `stcl`; see also SelfTrainingMethodConfig, LabelConfig and MICPartsConfig.
+    """Options of `stcl`.
 
     Attributes:
         mixing: Which patches are pasted onto source clips and onto target clips, which gives the mixed source domain
@@ -94,7 +94,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
             1).
         augment: Where strong color augmentation is applied. "mix": to both mixed domains; "by_domain": the same, but
             the mixed source domain uses `source_photometric`; "base": only to the target frames, before patches are
-            pasted; "legacy_wrap": like "base", with the value-range bug of the published code (see `wrapped`).
+            pasted; "legacy_wrap": like "base", with the value-range bug of the published code.
         clips_every: Only every n-th step trains on whole clips; the others train on the newest frame alone, as at the
             start of a video. They have the same loss terms, and with `temporal: fusion` half the forward passes.
         alternate: Whether steps alternate between the two mixed domains, which saves one forward pass per step. With

@@ -31,7 +31,7 @@ class SupervisedConfig(MethodConfig):
         photometric: Color augmentation.
         target_style: Style transfer from unlabeled target frames to source frames; null: off. It is for recipes only,
             because pretraining never sees the target.
-        class_balance: Exponent of the inverse class frequency that weights labeled pixels (see `balanced_weights`).
+        class_balance: Exponent of the inverse class frequency that weights labeled pixels; 0: equal weights.
         rare_classes: Rare-class sampling of the source's frames; null: every frame once per epoch.
         ema_decay: Decay of an EMA of the weights, which is deployed instead of the last weights; 0: off. It smooths out
             the noise between checkpoints, about two points of mIoU per hundred steps.

@@ -19,7 +19,7 @@ from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.forward import enlarged_cross_entropy
 from crossfade.models.frame.base import FrameOutput, resized_labels
 from crossfade.models.frozen.encoder import find_frozen_vit, frozen_vit
-from crossfade.models.frozen.features import FeatureCache
+from crossfade.models.frozen.features import FeatureCache, as_image
 from crossfade.models.frozen.precision import Precision
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
@@ -85,7 +85,7 @@ class CachedOutputs:
         return FrameOutput(both[:, :classes], {1: frames}, both[:, classes:])
 
     def _of(self, frame: Tensor) -> Tensor:
-        image = (255 * frame).round().to("cpu", torch.uint8).permute(1, 2, 0).contiguous().numpy()
+        image = as_image(frame)
 
         @torch.no_grad()
         def compute() -> Tensor:

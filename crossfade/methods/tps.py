@@ -29,7 +29,7 @@ from crossfade.methods.components.self_training_method import (
 
 
 class TPSConfig(PseudoLabelMethodConfig):
-    """Options of `tps`; see also SelfTrainingMethodConfig.
+    """Options of `tps`.
 
     Attributes:
         labels: Pseudo-labels; `labeler` is "self" (published) or "ema".

@@ -5,6 +5,7 @@ import hashlib
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Any, Self
 
@@ -125,6 +126,8 @@ def save_model(
     config: VideoNetworkConfig,
     label_space: LabelSpace,
     size: tuple[int, int],
+    *,
+    with_encoder: bool = True,
     **notes: Any,
 ) -> None:
     """Write a model folder: weights and model card first, model.json last, so that a folder with one is complete.
@@ -135,25 +138,37 @@ def save_model(
         config: configuration of the network.
         label_space: the meaning of its classes.
         size: (H, W) in pixels to which frames are resized.
+        with_encoder: False leaves out a frozen pretrained encoder, which `load_model` then downloads.
         notes: further entries of model.json; `crossfade.models.model_card` lists those that the card shows. With
             `steady=True`, the model's predictions for a video are temporally smoothed by default.
 
     Raises:
         UserError: weights are not finite, the folder cannot be written, or the disk is full.
     """
-    _save(folder, network, config, label_space, size, notes, with_encoder=True)
+    with_encoder = with_encoder or not _has_published_encoder(config)
+    tensors = {
+        name: value.detach().cpu().clone(memory_format=torch.contiguous_format)  # two names may share a tensor
+        for name, value in network.state_dict().items()
+        if with_encoder or not name.startswith(ENCODER)
+    }
+    description: dict[str, Any] = {
+        "format": FORMAT,
+        "model": config.model_dump(),
+        "label_space": label_space.name,
+        "classes": list(label_space.classes),
+        "colors": label_space.colors.tolist(),
+        "size": list(size),
+        "parameters": sum(parameter.numel() for parameter in network.parameters()),
+        "weights": _write_weights(folder, tensors, with_encoder),
+        **notes,
+    }
+    if isinstance(size, InputSize):
+        description["resizing"] = size.resizing.model_dump()
+    _write_description(folder, description)
 
 
-def save_head(
-    folder: Path,
-    network: VideoNetwork,
-    config: VideoNetworkConfig,
-    label_space: LabelSpace,
-    size: tuple[int, int],
-    **notes: Any,
-) -> None:
-    """Write a model folder like `save_model`, but without a frozen pretrained encoder, which `load_model` downloads."""
-    _save(folder, network, config, label_space, size, notes, with_encoder=not _has_published_encoder(config))
+save_head = partial(save_model, with_encoder=False)
+"""`save_model` without a frozen pretrained encoder."""
 
 
 def published_tensors(folder: Path) -> tuple[str, ...]:
@@ -167,41 +182,6 @@ def _has_published_encoder(config: VideoNetworkConfig) -> bool:
     frame, options = config.frame, config.frame.arguments
     is_frozen = frame.kind in ("frozen_vit", "detailed_vit") and not options.get("trained_blocks")
     return bool(is_frozen and options.get("pretrained", True) and not options.get("encoder_weights"))
-
-
-def _save(
-    folder: Path,
-    network: VideoNetwork,
-    config: VideoNetworkConfig,
-    label_space: LabelSpace,
-    size: tuple[int, int],
-    notes: Mapping[str, Any],
-    with_encoder: bool,
-) -> None:
-    tensors = {
-        name: value.detach().cpu().clone(memory_format=torch.contiguous_format)  # two names may share a tensor
-        for name, value in network.state_dict().items()
-        if with_encoder or not name.startswith(ENCODER)
-    }
-    check_finite(tensors, f"{folder} is not written")
-    with atomic_path(folder / WEIGHTS) as temporary:
-        temporary.write_bytes(save(tensors))
-    description: dict[str, Any] = {
-        "format": FORMAT,
-        "model": config.model_dump(),
-        "label_space": label_space.name,
-        "classes": list(label_space.classes),
-        "colors": label_space.colors.tolist(),
-        "size": list(size),
-        "parameters": sum(parameter.numel() for parameter in network.parameters()),
-        "weights": {"file": WEIGHTS, "sha256": sha256(folder / WEIGHTS)},
-        **notes,
-    }
-    if isinstance(size, InputSize):
-        description["resizing"] = size.resizing.model_dump()
-    if not with_encoder:
-        description["weights"]["encoder"] = "published"
-    _write_description(folder, description)
 
 
 def check_model_folder(out: Path) -> None:
@@ -233,12 +213,7 @@ def halve_model(folder: Path, out: Path, with_encoder: bool = True) -> None:
         for name, value in _read_weights(folder, description).items()
         if with_encoder or not name.startswith(ENCODER)
     }
-    check_finite(tensors, f"{out} is not written")
-    with atomic_path(out / WEIGHTS) as temporary:
-        temporary.write_bytes(save(tensors))
-    description["weights"] = {"file": WEIGHTS, "sha256": sha256(out / WEIGHTS)}
-    if published or not with_encoder:  # it is not in the file
-        description["weights"]["encoder"] = "published"
+    description["weights"] = _write_weights(out, tensors, with_encoder and not published)
     _write_description(out, description)
 
 
@@ -263,6 +238,15 @@ def check_finite(weights: Mapping[str, torch.Tensor], consequence: str) -> None:
             f"{consequence}, because {len(broken)} of {len(weights)} tensors of the network have values that are not "
             f"finite (the first: {broken[0]}): lower the learning rate and train again"
         )
+
+
+def _write_weights(folder: Path, tensors: dict[str, torch.Tensor], has_encoder: bool) -> dict[str, str]:
+    """Write the weights of a model folder, and return their entry of model.json."""
+    check_finite(tensors, f"{folder} is not written")
+    with atomic_path(folder / WEIGHTS) as temporary:
+        temporary.write_bytes(save(tensors))
+    entry = {"file": WEIGHTS, "sha256": sha256(folder / WEIGHTS)}
+    return entry if has_encoder else entry | {"encoder": "published"}
 
 
 def _write_description(folder: Path, description: dict[str, Any]) -> None:

@@ -33,7 +33,7 @@ class TrainingConfig(Section):
         deterministic: whether torch uses only deterministic algorithms. On a GPU this is slower, and it is refused
             before the first step for the methods `etc` and `davss`, STCL's `temporal_weight`, the network `psp` and a
             trainable plain vision transformer.
-        optimizer: see OptimizerConfig.
+        optimizer: the optimizer and its learning rates.
         seed_offset: is added to the run's seed. A training that continues another one on the same data needs it,
             because it would otherwise draw the same crops again.
     """

@@ -84,8 +84,10 @@ def test_summed_tail_mask_replaces_the_neighbor_under_still_patches():
         torch.testing.assert_close(fused[..., rows, :], expected[..., rows, :], atol=1e-5, rtol=1e-4)
 
 
-def test_bank_keeps_the_newest_frames_of_rare_classes():
-    bank = LongTailBank(4, [], 3, below=0.1, capacity=2)
+def test_bank_keeps_the_newest_frames_of_rare_classes(monkeypatch):
+    monkeypatch.setattr("crossfade.methods.components.cross_domain_mixing.RARE_BELOW", 0.1)
+    monkeypatch.setattr("crossfade.methods.components.cross_domain_mixing.TAIL_CAPACITY", 2)
+    bank = LongTailBank(4, [], 3)
     for value in range(4):
         labels = torch.zeros(2, 8, 8, dtype=torch.long)
         labels[0, 0, :4] = 3

@@ -42,7 +42,7 @@ class AlignmentConfig(Section):
         spans: Frame distances at which target centroids are computed (published: both). Span 1 uses the augmented
             frames that the student trains on, and span 2 a pair of unaugmented frames. Spans act through the temporal
             module, so they have no effect on a per-frame network.
-        centroid_weights: Weights of the spans, see `span_weights`.
+        centroid_weights: Weights of the spans: "equal", or "entropy", by which the less certain span weighs more.
         absent: What happens to a class that is missing from a domain or a span: "skip" leaves it out there; "zeros"
             gives it a zero centroid (published).
     """

@@ -285,24 +285,17 @@ class LongTailBank:
     """
 
     def __init__(
-        self,
-        num_classes: int,
-        listed: Sequence[int],
-        min_pixels: int,
-        class_pixels: Mapping[int, int] | None = None,
-        below: float = RARE_BELOW,
-        capacity: int = TAIL_CAPACITY,
+        self, num_classes: int, listed: Sequence[int], min_pixels: int, class_pixels: Mapping[int, int] | None = None
     ) -> None:
         """Create an empty bank.
 
         Args:
             num_classes: The number of classes, K.
-            listed: Ids of the rare classes; empty: those with a share of the pixels under `below`.
+            listed: Ids of the rare classes; empty: those with a share of the pixels under `RARE_BELOW`.
             min_pixels: Pixels of a class that a frame needs to be kept for it.
             class_pixels: Overrides of `min_pixels`, by class id.
-            capacity: Frames kept for each class.
         """
-        self.num_classes, self.listed, self.below, self.capacity = num_classes, tuple(listed), below, capacity
+        self.num_classes, self.listed = num_classes, tuple(listed)
         self.min_pixels = dict.fromkeys(range(num_classes), min_pixels) | dict(class_pixels or {})
         self.counts = torch.zeros(num_classes, dtype=torch.float64)
         self.patches: dict[int, list[tuple[Tensor, Tensor]]] = {}
@@ -313,7 +306,7 @@ class LongTailBank:
         if self.listed:
             rare[list(self.listed)] = True
             return rare
-        return (self.counts > 0) & (self.counts < self.below * self.counts.sum())
+        return (self.counts > 0) & (self.counts < RARE_BELOW * self.counts.sum())
 
     @torch.no_grad()
     def update(self, images: Tensor, labels: Tensor) -> None:
@@ -329,7 +322,7 @@ class LongTailBank:
             for b in shows[torch.randperm(len(shows))[:1]].tolist():
                 ring = self.patches.setdefault(k, [])
                 ring.append((as_bytes(b), labels[b] == k))
-                del ring[: -self.capacity]
+                del ring[:-TAIL_CAPACITY]
 
     def draw(self, batch: int, count: int) -> list[tuple[Tensor, Tensor, Tensor]]:
         """Draw `count` random patches for each of `batch` samples, each with its own classes, without replacement.

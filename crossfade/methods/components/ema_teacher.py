@@ -31,7 +31,6 @@ class TeacherConfig(TeacherSource):
     """Options of the teacher. With any kind but "ema", the student's EMA is kept only for deployment.
 
     Attributes:
-        kind: See TeacherSource.
         offline: Null, or how a teacher of the kind "frozen", "recipe" or "model" labels the target inside the training
             stage. Prefer an entry of `teachers`, whose pseudo-labels are cached and shared between recipes.
         decay: Decay α of the moving average of the weights, in [0, 1].

@@ -71,7 +71,7 @@ class FeatureDistanceConfig(Section):
     Attributes:
         weight: Loss weight (published: 0.005).
         to: The frozen encoder: with its published weights ("imagenet"), or of the "start" model.
-        things: Names of the classes on whose pixels the term counts; empty: those of `THINGS` that the pair has.
+        things: Names of the classes on whose pixels the term counts; empty: people, vehicles, signs and lights.
     """
 
     weight: PositiveFloat = 0.005

@@ -14,9 +14,10 @@ from crossfade.models.frame.layers import conv_bn_relu, separable_conv_bn_relu
 
 
 class DeepLabConfig(EncoderArguments):
-    """Arguments of `DeepLab`; see also EncoderArguments.
+    """Arguments of `DeepLab`.
 
     Attributes:
+        output_stride: ratio of the input's size to that of the encoder's last features.
         channels: width of the head's layers.
         skips: strides of the encoder's features that the head joins, coarse to fine; with `output_stride: 32` add 16.
         skip_channels: width of each skip connection.

@@ -18,7 +18,7 @@ from crossfade.models.frame.merged_classes import MergedClasses
 
 
 class DetailedViTConfig(FrozenViTConfig):
-    """Arguments of `DetailedViT`; see also FrozenViTConfig.
+    """Arguments of `DetailedViT`.
 
     Attributes:
         shrink: the factor by which the sides of a frame are reduced for the transformer. It should leave about as many

@@ -12,9 +12,10 @@ from crossfade.models.frame.layers import conv_bn_relu, draw_head
 
 
 class FCNConfig(EncoderArguments):
-    """Arguments of `FCN`; see also EncoderArguments.
+    """Arguments of `FCN`.
 
     Attributes:
+        output_stride: ratio of the input's size to that of the encoder's last features.
         channels: width of the head.
         dropout: probability of dropping a channel before the classifier.
         align_corners: how logits, also those of the temporal module, are resized to the image; True as in TMANet

@@ -14,9 +14,10 @@ from crossfade.models.frame.layers import check_statistics, conv_bn_relu, draw_h
 
 
 class PSPNetConfig(EncoderArguments):
-    """Arguments of `PSPNet`; see also EncoderArguments.
+    """Arguments of `PSPNet`.
 
     Attributes:
+        output_stride: ratio of the input's size to that of the encoder's last features.
         channels: width of both heads.
         bins: side lengths of the pooled maps.
         dropout: probability of dropping a channel before each classifier.

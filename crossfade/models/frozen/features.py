@@ -94,7 +94,7 @@ class FeatureCache:
 
     def of_frame(self, frame: Tensor) -> Tensor:
         """Return the same as (1, C, h, w), for a frame (1, 3, H, W) in [0, 1]."""
-        return self.of((255 * frame[0]).round().to("cpu", torch.uint8).permute(1, 2, 0).contiguous().numpy())[None]
+        return self.of(as_image(frame[0]))[None]
 
     def once(self, image: NDArray[np.uint8]) -> Tensor:
         """Return the same as `of`, but do not add it to the cache."""
@@ -155,6 +155,11 @@ class FeatureCache:
         with self._lock:
             encoder = self._encoder
         return encoder(frame)[0]
+
+
+def as_image(frame: Tensor) -> NDArray[np.uint8]:
+    """Convert a frame (3, H, W) in [0, 1] to the image (H, W, 3) by which its features are found."""
+    return (255 * frame).round().to("cpu", torch.uint8).permute(1, 2, 0).contiguous().numpy()
 
 
 def _read(file: Path) -> Tensor | None:

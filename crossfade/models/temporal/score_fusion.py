@@ -19,7 +19,7 @@ class ScoreFusionConfig(Arguments):
     Attributes:
         validity: use the previous frame's logits only where the optical flow is valid; False as published.
         propagate: "warp" samples the previous frame's logits along the optical flow; "splat" moves them forward to the
-            nearest pixel and leaves 0 in holes (as in the published DA-VSN), see `splat`.
+            nearest pixel and leaves 0 in holes (as in the published DA-VSN).
     """
 
     validity: bool = True
