@@ -11,9 +11,15 @@ networks:
 teachers:
   dinov2: {size: [288, 384], frames: 12, source_frames: 12}
 
-pretraining: {training: {steps: 120, crop: [96, 128]}}
+pretraining:           # this section and the next are for lite0
+  method: {name: supervised, domain: source}
+  training:
+    steps: 120
+    batch: 8
+    crop: [96, 128]
+    optimizer: &rates {name: adamw, lr: 1.0e-3, head_multiplier: 4.0, frozen_stride: 4, weight_decay: 0.01, warmup: 20}
 
-adaptation: {steps: 120, crop: [128, 160], optimizer: {lr: 1.0e-3}}
+adaptation: {steps: 120, batch: 4, crop: [128, 160], optimizer: *rates}
 
 recipes:               # all are scored with temporal smoothing (`steady`), which the presets switch on
   source_only: {network: lite0, steady: true, method: {name: supervised, domain: source}, training: {steps: 0}}
@@ -28,8 +34,8 @@ recipes:               # all are scored with temporal smoothing (`steady`), whic
       feature_blend: {level: "off"}
       alignment: {spans: [1]}
     training: {batch: 2}
-  detail_stcl: {training: *short}
-  detail_source: {training: {<<: *short, steps: 240}}
+  adapted: {training: *short}
+  control: {training: {<<: *short, steps: 240}}
   oracle:              # the only one that reads the footage's labels, with the loss of the default recipe
     network: lite0
     steady: true

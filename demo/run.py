@@ -15,9 +15,10 @@ import crossfade as cf
 from crossfade.cli.command import run
 from crossfade.core.errors import DownloadError
 from crossfade.data import visualization
+from crossfade.datasets.inspection import Side
 from crossfade.media.video.writer import BROWSER_CODEC, VideoWriter
-from crossfade.pipeline.adaptation.init_experiment import Side, plan_experiment
-from crossfade.pipeline.adaptation.params import as_text
+from crossfade.pipeline.adaptation.init_experiment import plan_experiment
+from crossfade.pipeline.adaptation.plan import as_text
 from crossfade.pipeline.config.presets import merged
 from crossfade.pipeline.config.project import create_project
 from crossfade.pipeline.config.schema import read_params
@@ -25,13 +26,13 @@ from crossfade.teachers.names.siglip import SIGLIP
 from crossfade.teachers.regions.sam import SAM
 from examples import render_belt
 
-CHANGES, TIMELINE = (Path(__file__).absolute().with_name(name) for name in ("changes.yaml", "timeline.csv"))
+CHANGES = Path(__file__).absolute().with_name("changes.yaml")
 PAIR, VIDEO = "belt", Path("before_after.mp4")
-SHOWN = {"detail_stcl": "detail_source", "stcl": "source_only"}
+SHOWN = {"adapted": "control", "stcl": "source_only"}
 """The video shows the first of these recipes that the project has, beside the same network on the source alone."""
 UNPLANNED = "# The demo plans its experiment after it has rendered the data.\n"
-ON_DINOV2 = ("dinov2", "detail")
-"""How the names of the entries begin that need the downloads."""
+ON_DINOV2 = ("dinov2", "dinov2_small", "adapted", "control")
+"""The entries that need the downloads."""
 
 
 def has_downloads() -> bool:
@@ -50,33 +51,31 @@ def without_teacher(experiment: str) -> str:
     """Remove all that needs DINOv2 from the text of the experiment."""
     values = yaml.safe_load(experiment) | {"continued": {}}
     for section in ("networks", "teachers", "recipes"):
-        values[section] = {name: entry for name, entry in values[section].items() if not name.startswith(ON_DINOV2)}
+        values[section] = {name: entry for name, entry in values[section].items() if name not in ON_DINOV2}
     return yaml.safe_dump(values, sort_keys=False, default_flow_style=None)
 
 
 def planned(data: Path) -> str:
     """Return the text of the experiment for the rendered data."""
-    plan = yaml.safe_load(plan_experiment(Side(data / "sim"), Side(data / "footage"), None, lean=True).text)
+    plan = yaml.safe_load(plan_experiment(Side(data / "sim"), Side(data / "footage"), None, lean=True).plan.text)
     changes = yaml.safe_load(CHANGES.read_text())
-    del plan["budget"]  # the demo is meant to be short on a GPU too
     values = merged(plan | {"pairs": {PAIR: plan["pairs"]["own"]}}, changes)
     values["recipes"] = {name: values["recipes"][name] for name in changes["recipes"]}
     return as_text("Fruit on a conveyor belt, from a plain simulator to footage with textures and shadows", values)
 
 
-def set_up(project: Path, is_online: bool) -> bool:
-    """Make what is missing of the project, and return whether it has the whole experiment. An edited one stays."""
+def set_up(project: Path, is_online: bool) -> None:
+    """Make what is missing of the project. An edited params.yaml stays."""
     params = project / "params.yaml"
     if not params.is_file():
         create_project(project, text=UNPLANNED)
     if is_new := not (project / "data/belt.mp4").is_file():
         subprocess.run(["git", "init", "--quiet", project], check=True)  # DVC skips what an outer repository ignores
         (project / "paths.yaml").write_text("source: {root: data/sim}\ntarget: {root: data/footage}\n")
-        render_belt.main(str(project / "data"), scored_clips=2, scored_frames=24)  # long enough for a memory
+        render_belt.main(str(project / "data"), scored_clips=2, scored_frames=24)
     whole = planned(project / "data")
     if is_new or params.read_text() in (UNPLANNED, whole, without_teacher(whole)):
         params.write_text(whole if is_online else without_teacher(whole))
-    return params.read_text() == whole
 
 
 def write_video(recipe: str) -> None:
@@ -98,10 +97,10 @@ def main() -> int:
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     project = Path(sys.argv[1])
-    expect = ["--expect", TIMELINE] if set_up(project, has_downloads()) else []
+    set_up(project, has_downloads())
     sys.stdout.flush()
     with chdir(project):
-        if status := subprocess.run(["crossfade", "run", *expect], check=False).returncode:
+        if status := subprocess.run(["crossfade", "run"], check=False).returncode:
             return status
         recipes = read_params().recipe_names
         write_video(next((name for name in SHOWN if name in recipes), recipes[-1]))
