@@ -4,10 +4,10 @@
 # `${item}` expands to quoted options (--pair street --recipe stcl --seed 0); other stages read their names from `meta`.
 #
 # `meta` also declares a stage's resources on a cluster: gpu, cpus, memory (GiB), hours, and whether it resumes after its
-# time limit. `Resources` in tasks/graph.py has the defaults. With `gpu_if`, a stage gets a GPU only if its section of
-# params.yaml has the given values. `local` stages read files that other machines may lack; without a shared disk they
-# run where the flow was started. Changing any of these reruns no stage. With `max_cpus`, a stage gets its GPU's share of
-# a node's cores, up to that number.
+# time limit. `Resources` in crossfade/pipeline/engines/graph.py has the defaults. With `gpu_if`, a stage gets a GPU only
+# if its section of params.yaml has the given values. `local` stages read files that other machines may lack; without a
+# shared disk they run where the flow was started. Changing any of these reruns no stage. With `max_cpus`, a stage gets
+# its GPU's share of a node's cores, up to that number.
 vars:
   - teachers: {}   # for a params.yaml without that section
 
@@ -96,13 +96,14 @@ stages:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.teacher
     meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true}   # from its feature cache
 
+  # These two do nothing unless a recipe of the network learns from the teacher, which `learned` says.
   candidates:   # trains the students that vote beside a teacher, and stores the probabilities of all who vote
     matrix: {pair: "${pairs}", teacher: "${teachers}", network: "${networks}", seed: "${seeds}"}
     cmd: python -m stages.candidates ${item}
     params:
       - pairs.${item.pair}
       - teachers.${item.teacher}
-      - artifacts/versions.json: [code.voting]
+      - artifacts/versions.json: [code.voting, "learned.${item.teacher}.${item.network}"]
     deps:
       - artifacts/pairs/${item.pair}
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.teacher
@@ -114,7 +115,10 @@ stages:
   label:
     matrix: {pair: "${pairs}", teacher: "${teachers}", network: "${networks}", seed: "${seeds}"}
     cmd: python -m stages.label ${item}
-    params: ["pairs.${item.pair}", "teachers.${item.teacher}"]
+    params:
+      - pairs.${item.pair}
+      - teachers.${item.teacher}
+      - artifacts/versions.json: ["learned.${item.teacher}.${item.network}"]
     deps:
       - artifacts/pairs/${item.pair}
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.teacher
@@ -133,7 +137,8 @@ stages:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}
     outs:
       - artifacts/models/${item.pair}/${item.recipe}/seed-${item.seed}
-      - artifacts/trained/${item.pair}/seed-${item.seed}/${item.recipe}.json   # identifies the model, for `continue`
+      - artifacts/trained/${item.pair}/seed-${item.seed}/${item.recipe}.json:   # identifies the model, for `continue`
+          cache: false
     meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true}
 
   evaluate:

@@ -1,27 +1,12 @@
-"""Adapt a source model to a pair's target domain with a recipe → artifacts/models/<pair>/<recipe>/seed-<n>/."""
+"""Train a recipe of `recipes` (the stage `adapt`) or of `continued` (the stage `continue`).
 
-from crossfade.pipeline.train import adapt, is_newer_than_its_start
-from crossfade.pipeline.unrecorded_results import note_training
-from crossfade.pipeline.workspace import Workspace
-from stages import arguments, load, restore_outputs, run, runtime
-from stages.duration import announce_time
-from stages.needs import check_needs
+    python -m stages.adapt --pair NAME --recipe NAME --seed N
 
+Reads: the pair, the pretrained network or the model of `start`, any pseudo-labels
+Writes: artifacts/models/<pair>/<recipe>/seed-<n>/
+"""
 
-def main() -> None:
-    """Run the stage: `python -m stages.adapt --pair NAME --recipe NAME --seed N`."""
-    options = arguments(__doc__ or "", "pair", "recipe", "seed")
-    params = load(options)
-    place = Workspace()
-    model = place.model(options.pair, options.recipe, options.seed)
-    keep = restore_outputs(options.device) and is_newer_than_its_start(place, model)
-    check_needs(model, options.device)
-    announce_time(options.device)
-    folder = adapt(place, params, options.pair, options.recipe, options.seed, runtime(options), keep)
-    if options.recipe not in params.continued:
-        note_training(place, options.pair, options.recipe, options.seed)
-    print(f"model: {folder}")
-
+from crossfade.cli.stages import adapt
 
 if __name__ == "__main__":
-    run(main)
+    adapt()

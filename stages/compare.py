@@ -1,17 +1,12 @@
-"""Compare all recipes of a domain pair → artifacts/reports/<pair>/."""
+"""Compare all recipes of a pair.
 
-from crossfade.pipeline.compare import compare_pair, record_report
-from crossfade.pipeline.workspace import Workspace
-from stages import arguments, load, run
+    python -m stages.compare --pair NAME
 
+Reads: their metrics and evaluations
+Writes: artifacts/reports/<pair>/, artifacts/plots/<pair>.csv
+"""
 
-def main() -> None:
-    """Run the stage: `python -m stages.compare --pair NAME`."""
-    options = arguments(__doc__ or "", "pair")
-    folder = compare_pair(Workspace(), load(options), options.pair)
-    record_report(options.pair, folder)
-    print(f"report: {folder}/index.html")
-
+from crossfade.cli.stages import compare
 
 if __name__ == "__main__":
-    run(main)
+    compare()

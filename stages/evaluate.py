@@ -1,17 +1,12 @@
-"""Score a model on the target's evaluation split → artifacts/metrics/…/seed-<n>.json, artifacts/evaluations/…/."""
+"""Score a recipe's model on the target's evaluation split.
 
-from crossfade.pipeline.evaluate import score
-from crossfade.pipeline.workspace import Workspace
-from stages import arguments, load, restore_outputs, run
+    python -m stages.evaluate --pair NAME --recipe NAME --seed N
 
+Reads: the pair, the model, the pretrained network
+Writes: artifacts/{evaluations,metrics,scores}/<pair>/<recipe>/seed-<n>
+"""
 
-def main() -> None:
-    """Run the stage: `python -m stages.evaluate --pair NAME --recipe NAME --seed N`."""
-    options = arguments(__doc__ or "", "pair", "recipe", "seed")
-    params = load(options)
-    keep = restore_outputs(options.device)
-    print(score(Workspace(), params, options.pair, options.recipe, options.seed, options.device, keep))
-
+from crossfade.cli.stages import evaluate
 
 if __name__ == "__main__":
-    run(main)
+    evaluate()

@@ -1,17 +1,12 @@
-"""Check both domains of a pair and record their content → artifacts/pairs/<pair>/{source,target}.json."""
+"""Check both domains of a pair, and record their content.
 
-from crossfade.pipeline.index import index_pair
-from crossfade.pipeline.workspace import Workspace
-from stages import arguments, load, run
+    python -m stages.index --pair NAME
 
+Reads: the data and the optical flow of its source and target
+Writes: artifacts/pairs/<pair>/{source,target}.json
+"""
 
-def main() -> None:
-    """Run the stage: `python -m stages.index --pair NAME`."""
-    options = arguments(__doc__ or "", "pair")
-    params = load(options)
-    for line in index_pair(Workspace(), options.pair, params.pairs[options.pair]):
-        print(line)
-
+from crossfade.cli.stages import index
 
 if __name__ == "__main__":
-    run(main)
+    index()

@@ -1,25 +1,12 @@
-"""Write a teacher's pseudo-labels of the target → artifacts/pretrained/<pair>/seed-<n>/<teacher>.<network>.labels/."""
+"""Write a teacher's pseudo-labels of the target, by a vote if it has candidates.
 
-from crossfade.pipeline.config.schema import read_params
-from crossfade.pipeline.label import label
-from crossfade.pipeline.teach import are_learned
-from crossfade.pipeline.workspace import Workspace
-from stages import arguments, load, restore_outputs, run, runtime
-from stages.needs import check_needs
+    python -m stages.label --pair NAME --teacher NAME --network NAME --seed N
 
+Reads: the pair, the fitted teacher, the pretrained network, the candidates
+Writes: artifacts/pretrained/<pair>/seed-<n>/<teacher>.<network>.labels/
+"""
 
-def main() -> None:
-    """Run the stage: `python -m stages.label --pair NAME --teacher NAME --network NAME --seed N`."""
-    options = arguments(__doc__ or "", "pair", "teacher", "network", "seed")
-    params = load(options)
-    place = Workspace()
-    restore_outputs(options.device)  # only labels that are stored apart may have changed
-    check_needs(place.pseudo_labels(options.pair, options.teacher, options.network, options.seed), options.device)
-    names = options.teacher, options.network
-    shown = are_learned(read_params(), *names)  # the recipes decide only what is printed, so they are no dependency
-    folder = label(place, params, options.pair, *names, options.seed, runtime(options), shown)
-    print(f"wrote {folder}" + ("" if shown else ", from which no recipe learns"))
-
+from crossfade.cli.stages import label
 
 if __name__ == "__main__":
-    run(main)
+    label()

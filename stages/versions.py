@@ -1,18 +1,12 @@
-"""Hash what results depend on besides params.yaml → artifacts/versions.json; complete paths.yaml."""
+"""Check params.yaml and paths.yaml, and hash what results depend on besides them.
 
-from crossfade.pipeline.config_check import check
-from crossfade.pipeline.downloads import retry_downloads
-from crossfade.pipeline.workspace import Workspace
-from stages import run
+    python -m stages.versions
 
+Reads: the user's data, the models that networks start from
+Writes: artifacts/versions.json
+"""
 
-def main() -> None:
-    """Run the stage: `python -m stages.versions`."""
-    workspace = Workspace()
-    check(workspace)  # a mistake anywhere ends the whole graph before its first real stage
-    retry_downloads(workspace)
-    print(f"{workspace.versions}: data sets, renderer, label spaces and initial weights")
-
+from crossfade.cli.stages import versions
 
 if __name__ == "__main__":
-    run(main)
+    versions()

@@ -20,9 +20,8 @@ from dvc.repo import Repo
 from helpers.small_adaptation import TEACHER
 from helpers.warm import warm_path
 
-import stages
+from crossfade.cli import stages
 from crossfade.models.checkpoint_io import load_model
-from stages import adapt
 
 pytestmark = pytest.mark.medium
 
@@ -282,6 +281,6 @@ def test_a_mistake_ends_in_one_sentence_before_any_work(clone, monkeypatch, caps
     monkeypatch.setenv("CROSSFADE_WORKERS", workers)
     monkeypatch.setattr(sys, "argv", ["stages.adapt", "--recipe", "stcl", *options])
     with pytest.raises(SystemExit) as end:
-        stages.run(adapt.main)
+        stages.adapt()
     last = capsys.readouterr().err.strip().splitlines()[-1]
     assert (end.value.code, "error: " in last, sentence in last) == (2, True, True)

@@ -21,8 +21,8 @@ DVC = ("dvc.repo.index", "dvc.scm", "dulwich.repo", "networkx")
 STAGE = ("crossfade.pipeline.unrecorded_results", *DVC)
 PROCESSES = {
     "DVC, once per stage": (15, ("tasks.repro", "dvc.cli.parser", "dvc.repo.reproduce", *DVC)),
-    "stage without a network": (6, ("stages.index", *STAGE)),
-    "training or evaluation": (9, ("stages.adapt", "timm", "accelerate", *STAGE)),
+    "stage without a network": (6, ("stages.index", "crossfade.pipeline.index", *STAGE)),
+    "training or evaluation": (9, ("stages.adapt", "crossfade.pipeline.train", "timm", "accelerate", *STAGE)),
     "upload to MLflow": (9, ("mlflow", "mlflow.store.tracking.sqlalchemy_store")),
 }
 """For each kind of process, how many the experiment `street` starts and the modules that it imports."""

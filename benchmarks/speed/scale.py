@@ -1,11 +1,10 @@
-"""The experiment viper_cityscapes_dinov2 on imitated frames of full size: what it announces, and what it takes.
+"""The experiment viper_cityscapes_dinov2 on imitated frames of full size: the time, memory and disk that it takes.
 
 `python -m benchmarks.speed scale FOLDER --clips 30 300` runs the stages by `dvc repro`, with trainings of one step and
 random encoders, so that nothing is downloaded. On a CPU, `--teacher-frames 2` saves most of the time.
 """
 
 import argparse
-import os
 import re
 import subprocess
 import sys
@@ -31,9 +30,7 @@ from crossfade.pipeline.config.experiments import experiment_text
 from crossfade.pipeline.config.project import create_project
 from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.domain_pair import indexed_pair
-from crossfade.pipeline.needs import Needs, computes_on_cpu
 from crossfade.pipeline.workspace import Workspace
-from stages.needs import folder_of_copies
 
 NAME = "viper_cityscapes_dinov2"
 STAGES = ("optical_flow", "index", "pretrain", "teach", "candidates", "label", "adapt")
@@ -95,7 +92,7 @@ def first_step(log: Iterable[str]) -> float | None:
     return began
 
 
-def reproduce(stage: str, announced: int | None = None) -> str:
+def reproduce(stage: str) -> str:
     """Run a stage; return a row with its seconds and the peaks of its memory and checkpoints."""
     start, before, memory, checkpoints = time.monotonic(), sum(psutil.Process().cpu_times()[2:4]), 0, 0
     command = [sys.executable, "-m", "dvc", "repro", "--single-item", stage]
@@ -111,8 +108,6 @@ def reproduce(stage: str, announced: int | None = None) -> str:
         raise subprocess.CalledProcessError(process.returncode, stage)
     seconds, used = time.monotonic() - start, sum(psutil.Process().cpu_times()[2:4]) - before
     row = f"{stage}: {seconds:.0f} s, {used:.0f} s of CPU, memory {readable(memory)}"
-    if announced is not None:
-        row += f" (announced {readable(announced)})"
     if (began := step.result()) is not None:
         row += f", first step after {began - start:.0f} s, checkpoints {readable(checkpoints)}"
     return row
@@ -133,19 +128,15 @@ def clips_per_second(domain: dataset.Domain) -> float:
 
 
 def measure(until: str) -> None:
-    """Run the stages of the project in this folder, and print what was announced for them beside what they took."""
+    """Run the stages of the project in this folder, and print what they took."""
     for stage in ("versions", "download"):
         print(reproduce(stage), flush=True)
-    before = Needs.of(Workspace(), read_params(), folder_of_copies(), computes_on_cpu(os.getenv("CROSSFADE_DEVICE")))
-    print(before)
     with Repo() as repo:
         stages = [each for name in STAGES[: STAGES.index(until) + 1] for each in repo.stage.collect(name)]
     for each in stages:
-        print(reproduce(each.name, before.memory.get(Path(each.outs[0].def_path))), flush=True)
-    left = Needs.of(Workspace(), read_params(), folder_of_copies())
-    for (what, _), size in (before.disk - left.disk).items():
-        if what in FILES:
-            print(f"{what}: announced {readable(size)}, written {readable(size_of(FILES[what]))}")
+        print(reproduce(each.name), flush=True)
+    for what, pattern in FILES.items():
+        print(f"{what}: {readable(size_of(pattern))}")
     pair = indexed_pair(Workspace(), read_params(), NAME)
     for domain in filter(None, (pair.source, pair.labeled_target)):
         print(f"{domain.manifest.data_set}: {clips_per_second(domain):.1f} clips a second for each core")

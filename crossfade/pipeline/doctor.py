@@ -273,7 +273,7 @@ def dry_run(params: Params, pair_name: str, domains: Mapping[str, Domain]) -> It
         if recipe.network in failed:
             continue
         try:
-            model = params.networks[recipe.network].model.model_copy(update={"temporal": params.temporal_of(recipe)})
+            model = params.network_of(name).model.model_copy(update={"temporal": params.temporal_of(recipe)})
             training = params.training_of(name)
             method = _build(model.untrained(), recipe.method, training, pair.space.classes, domains)
             if len(pair.data_sets) == 1 and recipe.train_labels is None and training.steps > 0:

@@ -14,61 +14,82 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 from itertools import product
 from pathlib import Path
 
 from crossfade.core.errors import UserError
-from crossfade.core.files import read_json, read_note, sha256, write_json
+from crossfade.core.files import read_json, write_json
 from crossfade.pipeline.config.schema import FILE, Params, read_params
 from crossfade.pipeline.dvc_lock import recorded_stages
+from crossfade.pipeline.placeholders import UNUSED, leave_unused, note_training
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.checkpoint import remove_checkpoints
 from crossfade.training.mirror import remove_copies
 
 _log = logging.getLogger(__name__)
+_made: ContextVar[list[Path] | None] = ContextVar("made", default=None)
 
 
 @contextmanager
 def entered_into_graph(workspace: Workspace, params: Params) -> Iterator[list[Path]]:
-    """Run `dvc commit` on the outputs that a `with` block creates, if the project has a dvc.yaml.
+    """Run `dvc commit` on the outputs that a `with` block creates or finds up to date, if the project has a dvc.yaml.
 
-    The block appends the folders that it creates, which must be outputs in dvc.yaml, to the yielded list.
+    The block appends them to the yielded list: for each stage, the folder that dvc.yaml lists first among its outputs.
+    The placeholders that belong to them are added. Of nested blocks, the outermost one commits.
     """
-    made: list[Path] = []
     alone = os.environ.get("RANK", "0") == "0"  # in distributed training, only rank 0
-    if not (alone and (workspace.root / "dvc.yaml").is_file() and importlib.util.find_spec("dvc")):
-        yield made
+    if (outer := _made.get()) is not None or not (alone and (workspace.root / "dvc.yaml").is_file()):
+        yield [] if outer is None else outer
         return
     update_versions(workspace)
-    yield made
+    for pair, seed, (teacher, network) in product(params.pairs, params.seeds, params.learned):
+        for place in (workspace.candidates, workspace.pseudo_labels):
+            (place(pair, teacher, network, seed) / UNUSED).unlink(missing_ok=True)
+    made: list[Path] = []
+    token = _made.set(made)
+    try:
+        yield made
+    finally:
+        _made.reset(token)
+    made += _placeholders(workspace, params, made)
+    if importlib.util.find_spec("dvc"):
+        _commit(workspace, params, made)
+
+
+def _placeholders(workspace: Workspace, params: Params, made: list[Path]) -> list[Path]:
+    """Write the notes on the models among `made`, and the unused outputs of the teachers and networks among them."""
+    found = []
     for pair, recipe, seed in product(params.pairs, params.recipes, params.seeds):
         if workspace.model(pair, recipe, seed) in made:
-            made.append(note_training(workspace, pair, recipe, seed))
-    lock = workspace.root / "dvc.lock"
-    recorded = lock.stat().st_mtime if lock.is_file() else 0.0
-    new = [str(folder.relative_to(workspace.root)) for folder in made if folder.stat().st_mtime > recorded]
-    if not new:
+            found.append(note_training(workspace, pair, recipe, seed))
+    for pair, teacher, network, seed in product(params.pairs, params.teachers, params.networks, params.seeds):
+        read = workspace.teacher(pair, teacher, seed), workspace.pretrained(pair, network, seed)
+        if (teacher, network) not in params.learned and {*read} <= {*made}:
+            for place in (workspace.candidates, workspace.pseudo_labels):
+                found.append(folder := place(pair, teacher, network, seed))
+                if not folder.exists():
+                    leave_unused(folder)
+    return found
+
+
+def _commit(workspace: Workspace, params: Params, made: list[Path]) -> None:
+    """Record outputs in dvc.lock and in DVC's cache, unless all of them were recorded after they were written."""
+    lock, known = workspace.root / "dvc.lock", _recorded(workspace)
+    names = {path.relative_to(workspace.root).as_posix(): path for path in made}
+    if all(name in known and path.stat().st_mtime <= lock.stat().st_mtime for name, path in names.items()):
         return
     if update_versions(workspace) or read_params(workspace.root / FILE) != params:
         _log.warning(
             "params.yaml or a file of a data set changed during the training: dvc repro will recompute these results"
         )
         return
-    command = [sys.executable, "-m", "dvc", "commit", "--quiet", "--force", *new]
+    command = [sys.executable, "-m", "dvc", "commit", "--quiet", "--force", *names]
     done = subprocess.run(command, cwd=workspace.root, capture_output=True, text=True, check=False)
     if done.returncode:
         reason = (done.stderr.strip().splitlines() or ["no message"])[-1]
         _log.warning("DVC could not record these results (%s): dvc repro will recompute them", reason)
-
-
-def note_training(workspace: Workspace, pair: str, recipe: str, seed: int) -> Path:
-    """Write the note on a recipe's model that its stage declares, unless it is up to date, and return its path."""
-    note = workspace.trained(pair, recipe, seed)
-    content = {file.name: sha256(file) for file in sorted(workspace.model(pair, recipe, seed).glob("*.json"))}
-    if read_note(note) != content:
-        write_json(note, content)
-    return note
 
 
 def keep_until_recorded(workspace: Workspace, checkpoints: Path, fingerprint: str, model: Path) -> None:

@@ -2,7 +2,8 @@
 
 For a data set, it holds a hash of the files' content, and the version of the code that reads or renders
 them. For a label space, it holds hashes of the classes and label mappings. For a network, it holds the hash of the
-initial weights and the version of the training code. Because of this file, dvc.yaml needs no path inside the library
+initial weights and the version of the training code. For a teacher and a network, it says whether a recipe learns from
+their pseudo-labels. Because of this file, dvc.yaml needs no path inside the library
 and dvc.lock no path of this machine. The stage `versions` and the commands write it; every other stage checks it before
 it starts.
 
@@ -15,7 +16,6 @@ other projects out of date.
 import hashlib
 import json
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 
 from pydantic import BaseModel
@@ -44,13 +44,10 @@ from crossfade.teachers.label import reading_version
 from crossfade.teachers.teach import teacher_code
 
 Versions = dict[str, dict[str, Any]]
-"""Section ("data_sets", "label_spaces", "networks", "teachers", "code") → name → version.
+"""Section ("data_sets", "label_spaces", "networks", "continued", "teachers", "learned", "code") → name → version.
 
 A name with dots becomes nested mappings, because DVC reads a dot as a separator of keys.
 """
-
-ATTEMPT = " attempt "
-"""Joins the version of a network or a teacher with the number of `count_attempt`."""
 
 
 def update_versions(workspace: Workspace) -> bool:
@@ -79,6 +76,7 @@ def update_versions(workspace: Workspace) -> bool:
         now["continued"] = {name: _network_version(each, workspace) if each else "none" for name, each in own.items()}
     if params.teachers:
         now["teachers"] = {name: teacher_version(config, workspace) for name, config in params.teachers.items()}
+        now["learned"] = {t: {n: (t, n) in params.learned for n in params.networks} for t in params.teachers}
         now["code"] = {"voting": name_of("voting", VOTING)}
     for folder in (workspace.data(NO_SOURCE), workspace.optical_flow(NO_SOURCE)):
         folder.mkdir(parents=True, exist_ok=True)
@@ -88,29 +86,16 @@ def update_versions(workspace: Workspace) -> bool:
         if not is_estimated(workspace.optical_flow(name), config):  # a missing file makes DVC rerun
             (workspace.optical_flow(name) / "index.json").unlink(missing_ok=True)
     before = _recorded(workspace)
-    for section in ("networks", "teachers"):
-        for name in now.get(section, {}):
-            known = before.get(section, {}).get(name)
-            earlier = [known] if known else [*_locked_versions(workspace, section, name).values()]
-            if (attempt := max(map(_attempt, earlier), default=1)) > 1:
-                now[section][name] += f"{ATTEMPT}{attempt}"
     if now != before:
         write_json(workspace.versions, now)
-    return any(
-        now.get(section, {}).get(name, old) != old
-        and not (section == "label_spaces" and str(now[section][name]).startswith(str(old)))
-        for section, known in before.items()
-        for name, old in known.items()
-    )
+    return any(_has_changed(before[key], now.get(key, {}), may_grow=key == "label_spaces") for key in before)
 
 
-def count_attempt(workspace: Workspace, section: str, name: str, output: Path) -> None:
-    """Raise the version of a network or a teacher, so that DVC makes an output again, unless it will do so anyway."""
-    versions = _recorded(workspace)
-    version = versions[section][name]
-    if _locked_versions(workspace, section, name).get(output) == version:
-        versions[section][name] = f"{version.partition(ATTEMPT)[0]}{ATTEMPT}{_attempt(version) + 1}"
-        write_json(workspace.versions, versions)
+def _has_changed(old: Any, new: Any, may_grow: bool) -> bool:
+    """Tell whether a version differs, or one that both mappings have; with `may_grow`, an appended part is ignored."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        return any(_has_changed(old[name], new[name], may_grow) for name in old.keys() & new.keys())
+    return old != new and not (may_grow and str(new).startswith(str(old)))
 
 
 def data_set_version(workspace: Workspace, name: str, config: BaseModel) -> str:
@@ -191,23 +176,6 @@ def _nest_dotted_names(versions: Mapping[str, str]) -> dict[str, Any]:
 
 def _recorded(workspace: Workspace) -> Versions:
     return read_json(workspace.versions) if workspace.versions.is_file() else {}
-
-
-def _attempt(version: str) -> int:
-    return int(version.partition(ATTEMPT)[2] or 1)
-
-
-def _locked_versions(workspace: Workspace, section: str, name: str) -> dict[Path, str]:
-    """Return the outputs of a network or a teacher in dvc.lock, each with the version that it was made with."""
-    try:
-        return {
-            workspace.root / output["path"]: str(version)
-            for stage in recorded_stages(workspace).values()
-            if (version := stage.get("params", {}).get("artifacts/versions.json", {}).get(f"{section}.{name}"))
-            for output in stage.get("outs", ())
-        }
-    except (KeyError, AttributeError, TypeError):  # a kill has cut the last entry short, which the flow repairs later
-        return {}
 
 
 def _recorded_data_set(workspace: Workspace, name: str) -> str:

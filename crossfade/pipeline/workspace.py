@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Any
 
 from crossfade.core.files import expanded
-from crossfade.core.migrations.projects import lacks_stage
 from crossfade.core.yaml_files import FILE, parse, read_text
 
 SOURCE, TARGET = "source", "target"
@@ -95,10 +94,7 @@ class Workspace:
 
     def candidates(self, pair: str, teacher: str, network: str, seed: int) -> Path:
         """Return the folder with the models and the probabilities of the candidates in a teacher's vote."""
-        folder = self.pretrained(pair, f"{teacher}.{network}.candidates", seed)
-        if lacks_stage(self.root, "candidates"):  # recipes would depend on files that DVC does not keep
-            return self.checkpoints() / folder.relative_to(self.artifacts)
-        return folder
+        return self.pretrained(pair, f"{teacher}.{network}.candidates", seed)
 
     def pseudo_labels(self, pair: str, teacher: str, network: str, seed: int) -> Path:
         """Return the folder of the target pseudo-labels made by a teacher together with the source model `network`."""

@@ -9,8 +9,8 @@ import pytest
 import torch
 from helpers.toy_video import COLORS, SPACE, scene
 
-import stages
 from crossfade.cli import labels as labels_verb
+from crossfade.cli import stages
 from crossfade.cli.main import main
 from crossfade.core.errors import error_context
 from crossfade.core.files import atomic_path

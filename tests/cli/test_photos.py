@@ -8,12 +8,12 @@ import yaml
 from helpers.toy_lines import draw_lines
 
 from crossfade.cli.main import main
+from crossfade.cli.stages import optical_flow
 from crossfade.core.files import write_png
 from crossfade.evaluation.labeled_frames import _find_class_list
 from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.workspace import Workspace
-from stages import optical_flow
 
 EVALUATE = ["evaluate", "tiny-random", "--frames", "photos", "--labels", "truth", "--device", "cpu"]
 
@@ -79,7 +79,7 @@ def test_a_project_counts_images_and_has_one_warning_of_their_shapes(monkeypatch
     write("params.yaml", yaml.safe_dump(params))
     prepare_pair(Workspace(), read_params(), "own", 1)
     monkeypatch.setattr(sys, "argv", ["optical_flow", "--data-set", "walls"])
-    optical_flow.main()
+    optical_flow()
     assert main(["doctor"]) == main(["shards", "own", "shards"]) == 0
     said = capsys.readouterr().out
     assert "no optical flow is needed" in said

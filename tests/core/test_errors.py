@@ -17,8 +17,8 @@ import torch
 from torch.utils.data import DataLoader, Dataset
 
 from crossfade.cli.main import main
+from crossfade.cli.stages import run
 from crossfade.core.errors import UserError, error_context, message_for
-from stages import run
 
 HUGE = 10**15
 

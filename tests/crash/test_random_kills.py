@@ -33,7 +33,7 @@ LONG = 200
 """Steps of that training."""
 INCOMPLETE = {"Unable to read RWLock-file": ".dvc/tmp/rwlock", "'./dvc.lock' validation failed": "dvc.lock"}
 """What `dvc repro` says if it was killed while it wrote one of its files, and which one has to be deleted."""
-OPTION, OFTEN = 'default=100, help="steps between checkpoints"', 4
+OPTION, OFTEN = 'default=100,\n        help="steps between checkpoints', 4
 NOTE = """
 
 def _note(*_):
@@ -60,7 +60,7 @@ pytestmark = [
 def project(clone):
     """The smallest graph, which saves every few steps and notes each of them."""
     write(clone, PARAMS | {"recipes": {"stcl": PARAMS["recipes"]["stcl"]}, "continued": {}})
-    stages = clone / "stages/__init__.py"
+    stages = clone / "crossfade/cli/stages.py"
     assert OPTION in stages.read_text("utf-8")
     stages.write_text(stages.read_text("utf-8").replace(OPTION, OPTION.replace("100", str(OFTEN))) + NOTE, "utf-8")
     return clone

@@ -11,6 +11,7 @@ import yaml
 from datasets.test_footage import drive
 from helpers.toy_towns import TOWNS
 
+from crossfade.cli.stages import download
 from crossfade.core.files import read_json
 from crossfade.datasets import prepare_data_set
 from crossfade.pipeline import prepare
@@ -18,7 +19,6 @@ from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace
-from stages import download
 
 pytestmark = pytest.mark.slow
 
@@ -99,7 +99,7 @@ def test_what_the_stage_has_made_is_kept(project, monkeypatch):
     folder, made = project
     edit(folder, lambda params: params["data_sets"]["footage"].update(clips=2))
     monkeypatch.setattr("sys.argv", ["stages.download", "--data-set", "footage", "--workers", "1"])
-    download.main()
+    download()
     assert (shown(), made) == ({0}, ["footage"])
     edit(folder, lambda params: params["data_sets"]["footage"].update(clips=3))
     assert (shown(), made) == ({0}, ["footage"] * 2)

@@ -3,8 +3,8 @@
 import pytest
 from dvc.repo import Repo
 
-import stages
 from crossfade.core.errors import UserError
+from crossfade.pipeline.running_stage import running_stage, unchanged_parameters
 
 GRAPH = "stages: {train: {cmd: 'true', params: [steps, recipes.stcl, versions.json: [data]]}}"
 
@@ -15,15 +15,20 @@ def project(tmp_path, monkeypatch):
     Repo.init(no_scm=True).close()
     (tmp_path / "dvc.yaml").write_text(GRAPH)
     monkeypatch.setenv("DVC_STAGE", "train")
-    stages._running.cache_clear()
+    running_stage.cache_clear()
     yield tmp_path / "params.yaml"
-    stages._running.cache_clear()
+    running_stage.cache_clear()
+
+
+def run(work):
+    with unchanged_parameters():
+        work()
 
 
 def test_a_stage_fails_if_a_value_that_it_depends_on_was_changed_meanwhile(project):
     project.write_text("{steps: 1, other: 1, recipes: {stcl: {lr: 1}}}")
-    stages._run_with_parameter_check(lambda: project.write_text("{steps: 1, other: 2, recipes: {stcl: {lr: 1}}}"))
+    run(lambda: project.write_text("{steps: 1, other: 2, recipes: {stcl: {lr: 1}}}"))
     with pytest.raises(UserError, match=r"params\.yaml was changed while this stage ran"):
-        stages._run_with_parameter_check(lambda: project.write_text("{steps: 1, recipes: {stcl: {lr: 2}}}"))
+        run(lambda: project.write_text("{steps: 1, recipes: {stcl: {lr: 2}}}"))
     with pytest.raises(UserError, match="a file of a data set was changed while this stage ran"):
-        stages._run_with_parameter_check(lambda: (project.parent / "versions.json").write_text('{"data": "b"}'))
+        run(lambda: (project.parent / "versions.json").write_text('{"data": "b"}'))

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 import torch
 
-import stages
+from crossfade.pipeline import running_stage
 from crossfade.training import distributed
 
 
@@ -25,11 +25,11 @@ def test_the_first_process_restores_and_all_get_its_verdict(verdict, monkeypatch
 
     def process(rank):
         own.rank = rank
-        return stages.restore_outputs("cpu")
+        return running_stage.restore_outputs("cpu")
 
     monkeypatch.setenv("WORLD_SIZE", "4")
     monkeypatch.setattr(distributed, "make_accelerator", accelerator)
-    monkeypatch.setattr(stages, "_restore_outputs", lambda *_: restored.append(own.rank) or verdict)
+    monkeypatch.setattr(running_stage, "_restore_outputs", lambda *_: restored.append(own.rank) or verdict)
     with ThreadPoolExecutor(4) as pool:
         assert [*pool.map(process, range(4))] == [verdict] * 4
     assert restored == [0]

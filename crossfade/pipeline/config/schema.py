@@ -33,7 +33,7 @@ from crossfade.evaluation.config import EvaluationConfig
 from crossfade.evaluation.published import read_published
 from crossfade.labels.classes.class_list import ClassList, find_label_space
 from crossfade.media.optical_flow.config import OpticalFlowConfig
-from crossfade.methods import METHODS, MethodConfig, reads_too_much, trains_no_key_frames
+from crossfade.methods import METHODS, MethodConfig, method_config, reads_too_much, trains_no_key_frames
 from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import read_description
@@ -187,8 +187,8 @@ class Pair(_Section):
 class Pretraining(_Section):
     """Supervised training of a network on the source, before any adaptation; `method` must not read the target."""
 
-    method: AnyMethod
-    training: TrainingConfig
+    method: AnyMethod = method_config({"name": "supervised", "domain": "source"})
+    training: TrainingConfig = TrainingConfig()
 
 
 class OwnPretraining(_Section):
@@ -249,6 +249,8 @@ class Recipe(_Section):
         fine_tuning: if the target has `labels_apart`, a second training on these follows, with this share of the steps.
             They take the place of the pseudo-labels, or join the source if the method has no stored ones. Then
             `train_labels` limits the frames of that training, and the first one reads none.
+        start_from: with `best_student`, the training goes on from the student that has scored best in the vote on its
+            pseudo-labels, or from the source model if there was no vote.
     """
 
     network: str
@@ -259,6 +261,7 @@ class Recipe(_Section):
     steady: bool = False
     control: str | None = Field(default=None, repr=False, exclude=True)  # a recipe's dump identifies its training
     fine_tuning: float = Field(default=0.0, ge=0.0, repr=False, exclude=True)
+    start_from: Literal["source_model", "best_student"] = Field(default="source_model", repr=False, exclude=True)
     _own_network: Network | None = PrivateAttr(None)
 
     @property
@@ -359,6 +362,12 @@ class Params(_Section):
     def recipe_names(self) -> list[str]:
         """Return the names of all recipes, with those of `continued` last."""
         return [*self.recipes, *self.continued]
+
+    @property
+    def learned(self) -> set[tuple[str, str]]:
+        """Return the names (teacher, network) of the pseudo-labels that some recipe learns from."""
+        teachers = ((recipe.method.other_teacher, recipe.network) for recipe in map(self.recipe, self.recipe_names))
+        return {(teacher.name, network) for teacher, network in teachers if teacher and teacher.name}
 
     def recipe(self, name: str) -> Recipe:
         """Return the recipe with this name, from `recipes` or `continued`."""
@@ -635,6 +644,11 @@ def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
     teacher = recipe.method.other_teacher
     if teacher is not None and teacher.name is not None:
         _check_known(f"teacher ({where}.method.teacher.name)", teacher.name, params.teachers)
+    if recipe.start_from == "best_student" and (isinstance(recipe, Continued) or not (teacher and teacher.name)):
+        raise UserError(
+            f"{where}.start_from: best_student is for an entry of `recipes` whose method has `teacher: {{kind: "
+            "pseudo_labels, name: …}`: set it to source_model"
+        )
     start = params.start_of(recipe)
     if recipe.temporal is not None:
         own = TemporalModuleConfig() if start is not None else params._network(recipe).temporal
