@@ -99,14 +99,12 @@ def estimate_data_set(
     folder: Path,
     workers: int = 1,
     device: str = "cpu",
-    after_each: Callable[[], None] | None = None,
 ) -> None:
     """Write `folder`/<split>/<video>.optical_flow for every video, and `folder`/index.json.
 
     The index is {data_set, estimator, parameters, spans, videos: {"split/video": {file, sha256, pairs}}}. Existing
     archives are kept if they were made from the same frames with the same parameters, so that an interrupted call
     continues where it stopped. The number of processes, `workers`, changes no result; only one uses a GPU as `device`.
-    `after_each` is called after each video, in place of drawing a progress bar.
 
     Raises a UserError if a frame cannot be read or differs in size from its video, exact optical flow is configured but
     the data set has none, optical flow is too large for its format, or the estimator lacks its weights.
@@ -132,10 +130,10 @@ def estimate_data_set(
         if config.estimator not in ARCHIVE_FILLERS:
             build_estimator(config, device)  # raises an error for missing weights before any work
         title, done = f"optical flow of {manifest.data_set}", len(jobs) - len(missing)
-        shown = after_each is None and not are_stills(manifest.videos)
+        shown = not are_stills(manifest.videos)
         with ProgressBar(title, len(jobs), completed=done, shown=shown) as bar:
             for _ in _run(missing, workers):
-                (after_each or bar.advance)()
+                bar.advance()
     made = {f"{job.video.split}/{job.video.name}": job for job in jobs}
     hashes = hash_files({name: str(job.path) for name, job in made.items()}, hash_cache(folder))
     videos = {

@@ -176,13 +176,11 @@ def hash_files(paths: Mapping[str, str], cache: Path | None) -> dict[str, dict[s
     new = [file for file, digest in found.items() if digest is None]
     now = time.time_ns()
     total = sum(stats[file][0] for file in new)
-    if total < MIN_PROGRESS_BYTES:
-        found |= zip(new, _hashes([paths[file] for file in new]), strict=True)
-    else:
-        with ProgressBar(f"hashing {len(new)} file{'s' * (len(new) != 1)}", total, "bytes") as bar:
-            for file, digest in zip(new, _hashes([paths[file] for file in new]), strict=True):
-                found[file] = digest
-                bar.advance(stats[file][0])
+    title = f"hashing {len(new)} file{'s' * (len(new) != 1)}"
+    with ProgressBar(title, total, "bytes", shown=total >= MIN_PROGRESS_BYTES) as bar:
+        for file, digest in zip(new, _hashes([paths[file] for file in new]), strict=True):
+            found[file] = digest
+            bar.advance(stats[file][0])
     if cache is not None and new:
         settled = [file for file in paths if stats[file][1] < now - MIN_FILE_AGE_SECONDS * 1e9]
         with suppress(UserError):  # where nothing can be written, all files are hashed again

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 from itertools import count, islice
 from typing import Any, final
 
@@ -86,20 +86,12 @@ class StepSampler(Sampler[list[int]]):
             chance = np.random.default_rng([self.seed, self.stream, position]).random()
             return int(np.searchsorted(cumulative, chance * cumulative[-1], side="right"))
         epoch, place = divmod(position, self.length)
-        return int(_permutation(self.length, (self.seed, self.stream), epoch)[place])
+        return int(_permutation(self.length, self.seed, self.stream, epoch)[place])
 
 
-_PERMUTATIONS: dict[tuple[int, tuple[int, int]], tuple[int, np.ndarray]] = {}
-
-
-def _permutation(length: int, seed: tuple[int, int], epoch: int) -> np.ndarray:
-    """Return the permutation of an epoch; the latest one for each length, seed and stream is cached."""
-    held = _PERMUTATIONS.get((length, seed))
-    if held is None or held[0] != epoch:
-        number, stream = seed
-        held = (epoch, np.random.default_rng([number, epoch, length, stream]).permutation(length))
-        _PERMUTATIONS[length, seed] = held
-    return held[1]
+@lru_cache(maxsize=8)  # a training reads a few data sets at once
+def _permutation(length: int, seed: int, stream: int, epoch: int) -> np.ndarray:
+    return np.random.default_rng([seed, epoch, length, stream]).permutation(length)
 
 
 def batches(dataset: Clips, order: StepSampler, workers: int = 0, pinned: bool = False) -> Iterator[Clip]:

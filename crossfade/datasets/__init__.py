@@ -1,8 +1,8 @@
 """The registry of data set kinds, and the function that renders or indexes a data set.
 
-A new kind needs one file that defines a `DatasetSpec` and one line in `_SPECS`; see examples/new_dataset.py. Importing
-this package imports every kind, so `import crossfade` avoids it. No kind imports torch, which would delay every
-rendering process.
+A new kind needs one file that defines a `DatasetSpec` and one line in `DATASETS`; see examples/new_dataset.py.
+Importing this package imports every kind, so `import crossfade` avoids it. No kind imports torch, which would delay
+every rendering process.
 """
 
 import os
@@ -15,33 +15,41 @@ from pydantic import BaseModel
 
 from crossfade.core.errors import UserError, error_context, unknown_name
 from crossfade.core.files import expanded
-from crossfade.core.registry import load_objects
 from crossfade.data.files import FileState, file_states, note_files
 from crossfade.data.labels_apart import APART
 from crossfade.data.manifest import Manifest
 from crossfade.data.packing import pack
 from crossfade.datasets.acquire import FolderConfig, acquire
 from crossfade.datasets.acquire.extract import index_path
+from crossfade.datasets.bdd100k import BDD100K
+from crossfade.datasets.camvid import CAMVID
+from crossfade.datasets.cityscapes import CITYSCAPES
+from crossfade.datasets.folder.index import FOLDER
 from crossfade.datasets.footage.files import find_videos
+from crossfade.datasets.footage.index import FOOTAGE
+from crossfade.datasets.gta5 import GTA5
 from crossfade.datasets.spec import DatasetSpec
+from crossfade.datasets.street.dataset import STREET
+from crossfade.datasets.synthia import SYNTHIA
+from crossfade.datasets.synthia_rand import SYNTHIA_RAND
+from crossfade.datasets.viper import VIPER
+from crossfade.datasets.vspw import VSPW
 from crossfade.media.folders import real_path
 from crossfade.media.video.tracks import file_of
 
-_SPECS = {
-    "street": "street.dataset.STREET",
-    "camvid": "camvid.CAMVID",
-    "cityscapes": "cityscapes.CITYSCAPES",
-    "synthia": "synthia.SYNTHIA",
-    "synthia_rand": "synthia_rand.SYNTHIA_RAND",
-    "gta5": "gta5.GTA5",
-    "viper": "viper.VIPER",
-    "vspw": "vspw.VSPW",
-    "bdd": "bdd100k.BDD100K",
-    "footage": "footage.index.FOOTAGE",
-    "folder": "folder.index.FOLDER",
+DATASETS: dict[str, DatasetSpec[Any]] = {
+    "street": STREET,
+    "camvid": CAMVID,
+    "cityscapes": CITYSCAPES,
+    "synthia": SYNTHIA,
+    "synthia_rand": SYNTHIA_RAND,
+    "gta5": GTA5,
+    "viper": VIPER,
+    "vspw": VSPW,
+    "bdd": BDD100K,
+    "footage": FOOTAGE,
+    "folder": FOLDER,
 }
-
-DATASETS: dict[str, DatasetSpec[Any]] = load_objects(__name__, _SPECS, DatasetSpec)
 """The kinds of data sets by the value of `kind` in params.yaml."""
 
 ARTIFACTS = Path("artifacts")

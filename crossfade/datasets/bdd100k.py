@@ -2,9 +2,9 @@
 
 `images/10k/<split>/<id>.jpg`, `labels/sem_seg/masks/<split>/<id>.png` (train ids of Cityscapes, 255 = ignored) and
 `videos/<split>/<id>.mov`. A still was taken at about the tenth second of its 40-second video. On average, frame 307
-(counted from 0) is the most similar one (UnifiedVideoDA), but not for every still. By default, the still itself is
-therefore the labeled frame: its label is then exact, and the neighbors come from the video, out of which they are
-extracted into `folder`/frames. Stills without a video are left out.
+(counted from 0) is the most similar one (UnifiedVideoDA), but not for every still. The still itself is therefore the
+labeled frame: its label is then exact, and the frames before it come from the video, out of which they are extracted
+into `folder`/frames. Stills without a video are left out.
 
 Source: Yu et al., "BDD100K: A Diverse Driving Dataset for Heterogeneous Multitask Learning", CVPR 2020.
 """
@@ -16,7 +16,7 @@ from typing import Literal
 
 import cv2
 import numpy as np
-from pydantic import Field, NonNegativeInt, PositiveFloat, PositiveInt
+from pydantic import Field
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import expanded, jpeg_bytes, write_zip
@@ -29,9 +29,7 @@ from crossfade.media.folders import (
     is_hidden,
     labels_of,
     list_files,
-    listed_paths,
     match_labels,
-    read_lines,
 )
 from crossfade.media.images import read_image
 from crossfade.media.video.extract import thumbnail
@@ -39,6 +37,10 @@ from crossfade.media.video.reader import VIDEO_SUFFIXES, open_frames
 
 Split = Literal["train", "val"]
 
+IMAGES, LABELS = "images/10k", "labels/sem_seg/masks"
+"""The folders of the stills and of their labels, each with a folder per split."""
+FRAME, RATE = 307, 30.0
+"""The frame of a video that shows what its still shows, counted from 0, and the frames per second."""
 ROTATIONS = (None, cv2.ROTATE_180, cv2.ROTATE_90_COUNTERCLOCKWISE, cv2.ROTATE_90_CLOCKWISE)
 """The rotations that are tried; the first of several equally good ones is used."""
 
@@ -48,51 +50,27 @@ class BddConfig(FolderConfig):
 
     Attributes:
         splits: the splits to index.
-        images, labels: the folders of the stills and of their labels, in `root`, with a folder per split.
         videos: the folder of the videos, relative to `root` or absolute: videos <id>.mov or frames <id>_<frame>.jpg, in
             it or in a folder per split.
-        lists: {split: list file}, relative to `root` or absolute, with lines "<id>" or "<id>_307". UnifiedVideoDA's
-            "train" and "val" are both taken from 10k's train.
-        listed_from: the split of the 10k image subset that the stills in `lists` belong to.
-        labeled: which image the label belongs to. "still": the still; "video": frame `frame` of the video, which may be
-            slightly off (UnifiedVideoDA adapts on these frames and evaluates on stills).
-        frame: the frame of the video that shows what the still shows, counted from 0.
-        before, after: numbers of earlier and later frames that are indexed with each still.
-        stride: distance of neighbors in frames of the video.
-        rate: frames per second of the videos.
+        before: the number of earlier frames that are indexed with each still.
     """
 
     kind: Literal["bdd"] = "bdd"
     splits: tuple[Split, ...] = Field(default=("train", "val"), min_length=1)
-    images: str = "images/10k"
-    labels: str = "labels/sem_seg/masks"
     videos: Path = Path("videos")
-    lists: dict[Split, Path] = Field(default_factory=dict)
-    listed_from: str = "train"
-    labeled: Literal["still", "video"] = "still"
-    frame: NonNegativeInt = 307
-    before: NonNegativeInt = 2
-    after: NonNegativeInt = 0
-    stride: PositiveInt = 1
-    rate: PositiveFloat = 30.0
+    before: int = Field(default=2, ge=0, le=FRAME)
 
     @property
-    def indices(self) -> tuple[int, ...]:
-        """The numbers of the video frames that are indexed around each labeled image, in order."""
-        return tuple(self.frame + self.stride * k for k in range(-self.before, self.after + 1))
-
-    def folder_of(self, split: Split) -> str:
-        """Return the subfolder of `images` and `labels` that contains a split's labeled images."""
-        return self.listed_from if split in self.lists else split
+    def earlier(self) -> range:
+        """The numbers of the video frames that are indexed before each still."""
+        return range(FRAME - self.before, FRAME)
 
 
 def prepare(config: BddConfig, folder: Path, workers: int = 1) -> Manifest:
     """Index BDD100K by writing `folder`/manifest.parquet; the needed video frames are extracted into `folder`."""
-    if config.frame < config.before * config.stride:
-        raise UserError(f"the video has no {config.before} frames before frame {config.frame}: lower `before`")
     root = existing_folder(config.root)
     places = _find_videos(root / expanded(config.videos))
-    stills = [(split, *still) for split in config.splits for still in _find_stills(root, split, config).items()]
+    stills = [(split, *still) for split in config.splits for still in _find_stills(root, split).items()]
     known = [still for still in stills if still[1] in places]
     alone = len(stills) - len(known)
     if not known:
@@ -105,31 +83,12 @@ def prepare(config: BddConfig, folder: Path, workers: int = 1) -> Manifest:
     return manifest
 
 
-def _find_stills(root: Path, split: Split, config: BddConfig) -> dict[str, str]:
+def _find_stills(root: Path, split: Split) -> dict[str, str]:
     """Map the id of each labeled still of a split to the path of its label."""
-    inside = config.folder_of(split)
-    images = list_files(root / config.images / inside, ".jpg", "extract bdd100k_images_10k there")
-    labels = list_files(root / config.labels / inside, ".png", "extract bdd100k_sem_seg_labels there")
-    matched = labels_of(images, root / config.labels / inside, labels, None)
-    stills = {Path(image).stem: f"{config.labels}/{inside}/{matched[image]}" for image in images if image in matched}
-    if split not in config.lists:
-        return stills
-    path = root / config.lists[split]
-    found = {}
-    for number, line in read_lines(path, "correct `lists`", lambda line: _listed_id(line, config)):
-        still = _listed_id(line, config)
-        if still not in stills:
-            what, where = ("label", config.labels) if f"{still}.jpg" in images else ("image", config.images)
-            raise UserError(
-                f"line {number} of {path} refers to {still}, but {root / where / inside} contains no {what} of it: "
-                "restore the file, or remove the line"
-            )
-        found[still] = stills[still]
-    return found
-
-
-def _listed_id(line: str, config: BddConfig) -> str:
-    return PurePosixPath(listed_paths(line)[0]).stem.removesuffix(f"_{config.frame}")
+    images = list_files(root / IMAGES / split, ".jpg", "extract bdd100k_images_10k there")
+    labels = list_files(root / LABELS / split, ".png", "extract bdd100k_sem_seg_labels there")
+    matched = labels_of(images, root / LABELS / split, labels, None)
+    return {Path(image).stem: f"{LABELS}/{split}/{matched[image]}" for image in images if image in matched}
 
 
 def _find_videos(folder: Path) -> dict[str, Path]:
@@ -150,39 +109,33 @@ def _index_still(
     root: Path, folder: Path, config: BddConfig, place: Path, split: Split, still: str, label: str
 ) -> Video:
     """Index a still and its neighboring frames as one short video; `place` is the video or a folder of frames."""
-    inside = config.folder_of(split)
-    image = root / config.images / inside / f"{still}.jpg"
-    size = read_image(root, str(image)).shape[:2]
-    wanted = [k for k in config.indices if k != config.frame or config.labeled == "video"]
+    image = root / IMAGES / split / f"{still}.jpg"
+    pixels = read_image(root, str(image))
     if place.is_dir():
-        refs = {k: str(place / f"{still}_{k}.jpg") for k in wanted}
+        refs = {k: str(place / f"{still}_{k}.jpg") for k in config.earlier}
         absent = [ref for ref in refs.values() if not Path(ref).is_file()]
         if absent:
-            raise UserError(f"{absent[0]} is missing: extract it from the video, or lower `before` or `after`")
+            raise UserError(f"{absent[0]} is missing: extract it from the video, or lower `before`")
     else:
         base = f"frames/{split}/{still}.zip"
-        _extract_frames(place, wanted, config.frame, read_image(root, str(image)), folder / base)
-        refs = {k: f"{base}!{k:06d}.jpg" for k in wanted}
-    if config.labeled == "still":
-        refs[config.frame] = str(image)
-    frames = tuple(
-        Frame(refs[k], str(root / label) if k == config.frame else None, round(k / config.rate, 6))
-        for k in config.indices
-    )
-    return Video(still, split, (size[0], size[1]), frames)
+        _extract_frames(place, config.earlier, pixels, folder / base)
+        refs = {k: f"{base}!{k:06d}.jpg" for k in config.earlier}
+    frames = [Frame(ref, None, round(k / RATE, 6)) for k, ref in refs.items()]
+    frames.append(Frame(str(image), str(root / label), round(FRAME / RATE, 6)))
+    return Video(still, split, (pixels.shape[0], pixels.shape[1]), tuple(frames))
 
 
-def _extract_frames(video: Path, wanted: Sequence[int], shown: int, still: np.ndarray, path: Path) -> None:
-    """Extract the `wanted` frames into a zip file, rotated to match the still, which corresponds to frame `shown`."""
+def _extract_frames(video: Path, wanted: Sequence[int], still: np.ndarray, path: Path) -> None:
+    """Extract the `wanted` frames into a zip file, rotated to match the still."""
     source = open_frames(video)
     fitting = [turn for turn in ROTATIONS if _rotated_size(source.size, turn) == still.shape[:2]]
     if not fitting:
         own, stills = f"{source.size[1]}x{source.size[0]}", f"{still.shape[1]}x{still.shape[0]}"
         raise UserError(f"{video} is {own}, but its still is {stills}: use the original video")
-    frames = {k: frame for k, _, frame in source.picked({*wanted, shown})}
+    frames = {k: frame for k, _, frame in source.picked({*wanted, FRAME})}
     if not set(wanted) <= frames.keys():
         raise UserError(f"{video} ends before frame {max(wanted)}: copy it again, or remove its still")
-    nearest, target = frames[min(frames, key=lambda k: abs(k - shown))], thumbnail(still)
+    nearest, target = frames[min(frames, key=lambda k: abs(k - FRAME))], thumbnail(still)
     turn = min(fitting, key=lambda turn: float(np.abs(thumbnail(_rotated(nearest, turn)) - target).mean()))
     write_zip(path, ((f"{k:06d}.jpg", jpeg_bytes(_rotated(frames[k], turn))) for k in sorted(wanted)))
 
@@ -198,28 +151,23 @@ def _rotated(frame: np.ndarray, turn: int | None) -> np.ndarray:
 def _member_path(config: BddConfig, name: str) -> str | None:
     if PurePosixPath(name).name.startswith("."):
         return None
-    return path_from(name, config.images, config.labels, config.videos)
+    return path_from(name, IMAGES, LABELS, config.videos)
 
 
-def _select_members(config: BddConfig, paths: set[str], lines: ListReader) -> set[str]:
-    """Select the archive members to extract: the splits' (or listed) stills, their labels, and their videos."""
+def _select_members(config: BddConfig, paths: set[str], _lines: ListReader) -> set[str]:
+    """Select the archive members to extract: the splits' stills, their labels, and their videos."""
     files: dict[str, set[str]] = {}  # by id
     for split in config.splits:
-        inside = config.folder_of(split)
-        images = [f for f in paths if _is_in(f, f"{config.images}/{inside}", ".jpg")]
-        matched = match_labels(images, [f for f in paths if _is_in(f, f"{config.labels}/{inside}", ".png")])
-        stills = {PurePosixPath(image).stem: (image, label) for image, label in matched.items()}
-        ids = set(stills)
-        if split in config.lists:
-            ids &= {_listed_id(line, config) for line in lines(config.lists[split])}
-        for still in ids:
-            files.setdefault(still, set()).update(stills[still])
+        images = [f for f in paths if _is_in(f, f"{IMAGES}/{split}", ".jpg")]
+        matched = match_labels(images, [f for f in paths if _is_in(f, f"{LABELS}/{split}", ".png")])
+        for image, label in matched.items():
+            files.setdefault(PurePosixPath(image).stem, set()).update((image, label))
     needed = {file for own in files.values() for file in own}
     for path in paths:
         if path.startswith(f"{config.videos}/"):
             stem = PurePosixPath(path).stem
             still, _, number = stem.rpartition("_")
-            is_frame = still in files and number.isdecimal() and int(number) in config.indices
+            is_frame = still in files and number.isdecimal() and int(number) in (*config.earlier, FRAME)
             needed |= {path} if stem in files or is_frame else set()
     return needed
 

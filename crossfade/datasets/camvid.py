@@ -23,7 +23,7 @@ from typing import Literal
 
 import cv2
 import numpy as np
-from pydantic import Field, NonNegativeInt, PositiveFloat
+from pydantic import Field, NonNegativeInt
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import expanded, png_bytes, write_zip
@@ -39,6 +39,8 @@ from crossfade.media.video.extract import check_shift, extract_frames
 from crossfade.media.video.reader import VIDEO_SUFFIXES, open_frames
 
 SPLITS = ("train", "val", "test")
+RATE = 30.0
+"""Frames per second."""
 FRAME_OFFSETS = {"0001TP": -6660, "0006R0": 1, "0016E5": 1, "Seq05VD": 1}
 """Index of the decoded frame minus the number of the still, by sequence; TMANet and DAVSS use the same values."""
 
@@ -59,7 +61,6 @@ class CamvidConfig(FolderConfig):
 
     Attributes:
         root: segnet: the folder that contains train.txt, train/, trainannot/, …; full: the one with stills and labels.
-        rate: the frame rate, which converts the frame numbers in file names to seconds.
         parts: splits of your own in place of the published ones, each a list of [sequence, first number, last number].
             Stills that are in no part are left out.
         stills, labels: the folders of the stills and of their labels, in `root`.
@@ -70,21 +71,18 @@ class CamvidConfig(FolderConfig):
             "val".
         sequences: where neighbors come from, relative to `root` or absolute: a folder of the original videos, or of
             frames named `<still's name with another number>.png` or `<sequence>/<sequence>_<index in video>.png`.
-        before, after: numbers of earlier and later frames that are indexed with each still, as far as the video has
-            them.
+        before: the number of earlier frames that are indexed with each still, as far as the video has them.
         shift: replaces values of FRAME_OFFSETS, by sequence.
     """
 
     kind: Literal["camvid"] = "camvid"
     layout: Literal["segnet", "full"] = "segnet"
-    rate: PositiveFloat = 30.0
     stills: str = "701_StillsRaw_full"
     labels: str = "LabeledApproved_full"
     label_form: Literal["colors", "ids", "void_first"] = "colors"
     lists: str | None = None
     sequences: Path | None = None
     before: NonNegativeInt = 0
-    after: NonNegativeInt = 0
     shift: dict[str, int] = Field(default_factory=dict)
     parts: dict[str, list[tuple[str, NonNegativeInt, NonNegativeInt]]] = Field(default_factory=dict)
 
@@ -112,9 +110,7 @@ class Still:
 def prepare(config: CamvidConfig, folder: Path, workers: int = 1) -> Manifest:
     """Index CamVid: write `folder`/manifest.parquet, and beside it extracted frames of videos and converted labels."""
     root = existing_folder(config.root)
-    manifest = (
-        _index_full(root, folder, config) if config.layout == "full" else _index_segnet(root, folder.name, config)
-    )
+    manifest = _index_full(root, folder, config) if config.layout == "full" else _index_segnet(root, folder.name)
     return (_divided(manifest, config) if config.parts else manifest).save(folder)
 
 
@@ -124,10 +120,10 @@ def _divided(manifest: Manifest, config: CamvidConfig) -> Manifest:
     for split, parts in config.parts.items():
         for sequence, first, last in parts:
             found = [
-                replace(video, name=f"{sequence}-{round(frames[0].time * config.rate)}", split=split, frames=frames)
+                replace(video, name=f"{sequence}-{round(frames[0].time * RATE)}", split=split, frames=frames)
                 for video in manifest.videos
                 if video.name.startswith(sequence)
-                and (frames := tuple(f for f in video.frames if first <= round(f.time * config.rate) <= last))
+                and (frames := tuple(f for f in video.frames if first <= round(f.time * RATE) <= last))
             ]
             if not found:
                 raise UserError(f"parts.{split}: {sequence} has no still from {first} to {last}: correct the numbers")
@@ -138,18 +134,18 @@ def _divided(manifest: Manifest, config: CamvidConfig) -> Manifest:
     return replace(manifest, videos=tuple(videos))
 
 
-def _index_segnet(root: Path, name: str, config: CamvidConfig) -> Manifest:
+def _index_segnet(root: Path, name: str) -> Manifest:
     lists = [split for split in SPLITS if (root / f"{split}.txt").is_file()]
     if not lists:
         raise UserError(
             f"{root} has no train.txt, val.txt or test.txt: is it the SegNet layout? For the 701 stills set layout: "
             "full"
         )
-    videos = [video for split in lists for video in _segnet_videos(root, split, config.rate)]
+    videos = [video for split in lists for video in _segnet_videos(root, split)]
     return Manifest(name, "camvid11", root, tuple(videos))
 
 
-def _segnet_videos(root: Path, split: str, rate: float) -> list[Video]:
+def _segnet_videos(root: Path, split: str) -> list[Video]:
     """Index a split of the SegNet layout as one video per sequence, with frames in temporal order."""
     sequences: dict[str, list[Frame]] = defaultdict(list)
     for number, line in read_lines(root / f"{split}.txt", "restore it", _last_parts):
@@ -164,7 +160,7 @@ def _segnet_videos(root: Path, split: str, rate: float) -> list[Video]:
         match = _NAME.match(PurePosixPath(image).stem)
         if match is None:
             raise UserError(f"{where}: '{image}' is not named <sequence>_<frame number>.png: rename it")
-        sequences[match["sequence"]].append(Frame(image, label, int(match["number"]) / rate))
+        sequences[match["sequence"]].append(Frame(image, label, int(match["number"]) / RATE))
     videos = []
     for sequence, frames in sorted(sequences.items()):
         frames.sort(key=lambda frame: frame.time)
@@ -190,8 +186,8 @@ def _index_full(root: Path, folder: Path, config: CamvidConfig) -> Manifest:
         bases["sequences"] = existing_folder(root / expanded(config.sequences), "`sequences`")
         listed = [still for group in division.values() for still in group]
         neighbors = _find_neighbors(root, folder, bases["sequences"], listed, size, config)
-    elif config.before or config.after:
-        raise UserError("`before` and `after` need the sequences: set `sequences` to their folder")
+    elif config.before:
+        raise UserError("`before` needs the sequences: set `sequences` to their folder")
     videos = []
     for split, group in division.items():
         for sequence in sorted({still.sequence for still in group}):
@@ -209,8 +205,8 @@ def _frames_around(
 ) -> Iterator[Frame]:
     """Yield a still and those of its neighboring frames that exist."""
     existing = neighbors.get(still.sequence, {})
-    for number in range(still.number - config.before, still.number + config.after + 1):
-        time = round(number / config.rate, 6)
+    for number in range(still.number - config.before, still.number + 1):
+        time = round(number / RATE, 6)
         if number == still.number:
             yield Frame(str(root / still.image), labels[still.name], time)
         elif number in existing:
@@ -302,7 +298,7 @@ def _find_neighbors(
         if sequence not in FRAME_OFFSETS | config.shift:
             raise UserError(f"no shift is known for the sequence {sequence}: set shift: {{{sequence}: …}}")
         shift = (FRAME_OFFSETS | config.shift)[sequence]
-        wanted = {s.number + d for s in own for d in range(-config.before, config.after + 1)} - {s.number for s in own}
+        wanted = {s.number + d for s in own for d in range(-config.before, 0)} - {s.number for s in own}
         if videos:
             video = next((v for v in videos if v.stem in (VIDEOS.get(sequence), sequence)), None)
             if video is None:

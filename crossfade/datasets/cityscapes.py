@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from typing import Literal, NamedTuple
 
-from pydantic import Field, NonNegativeInt, PositiveFloat
+from pydantic import Field, NonNegativeInt
 
 from crossfade.core.errors import UserError
 from crossfade.data.manifest import Frame, Manifest, Video
@@ -38,6 +38,8 @@ LABEL_FILES = {
 }
 """The kinds of label files by the value of `labels` in params.yaml."""
 
+RATE = 17.0
+"""Frames per second."""
 Split = Literal["train", "val"]
 _NAME = re.compile(r"(?P<city>[\w-]+)_(?P<sequence>\d{6})_(?P<number>\d{6})(?:_\w+)?$")
 
@@ -54,7 +56,6 @@ class CityscapesConfig(FolderConfig):
             to are indexed, with their neighbors. A second word must refer to the label of that frame; the words are
             separated by a tab or a space.
         before, after: numbers of earlier and later frames that are indexed with each labeled one.
-        rate: frames per second of the camera.
     """
 
     kind: Literal["cityscapes"] = "cityscapes"
@@ -64,7 +65,6 @@ class CityscapesConfig(FolderConfig):
     lists: dict[Split, Path] = Field(default_factory=dict)
     before: NonNegativeInt = 2
     after: NonNegativeInt = 0
-    rate: PositiveFloat = 17.0
 
     @property
     def label_files(self) -> LabelFiles:
@@ -128,7 +128,7 @@ def _index_city(
             if image not in existing:
                 missing.append(images / image)
             known = f"{tree}/{split}/{city}/{label}" if number == now else None
-            frames.append(Frame(f"{config.images}/{split}/{city}/{image}", known, round(number / config.rate, 6)))
+            frames.append(Frame(f"{config.images}/{split}/{city}/{image}", known, round(number / RATE, 6)))
         videos.append(Video(stem, split, (0, 0), tuple(frames)))
     return videos
 

@@ -10,7 +10,7 @@ Source: Ros et al., "The SYNTHIA Dataset", CVPR 2016.
 from pathlib import Path, PurePosixPath
 from typing import Literal
 
-from pydantic import Field, NonNegativeInt, PositiveFloat
+from pydantic import Field, NonNegativeInt
 
 from crossfade.core.errors import UserError
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
@@ -20,22 +20,23 @@ from crossfade.datasets.spec import DatasetSpec
 from crossfade.media.folders import existing_folder, labels_of, list_files
 from crossfade.media.images import read_image
 
+CAMERA = "Stereo_Left/Omni_F"
+"""The one of the archive's eight cameras that the papers use."""
+RATE = 5.0
+"""Frames per second."""
+
 
 class SynthiaConfig(FolderConfig):
     """Configuration of SYNTHIA; `root` contains the sequences.
 
     Attributes:
         sequences: the sequences to index (published settings: SEQS-04-DAWN alone).
-        camera: the camera, for the archive's layout.
         crop_bottom: rows that are cut off at the bottom (published settings: 120 of 760).
-        rate: frames per second.
     """
 
     kind: Literal["synthia"] = "synthia"
     sequences: tuple[str, ...] = Field(default=("SEQS-04-DAWN",), min_length=1)
-    camera: str = "Stereo_Left/Omni_F"
     crop_bottom: NonNegativeInt = 120
-    rate: PositiveFloat = 5.0
 
 
 def prepare(config: SynthiaConfig, folder: Path, workers: int = 1) -> Manifest:
@@ -49,7 +50,7 @@ def prepare(config: SynthiaConfig, folder: Path, workers: int = 1) -> Manifest:
 def _index_sequence(root: Path, name: str, config: SynthiaConfig) -> Video:
     sequence = next((s for s in (name, f"SYNTHIA-{name}") if (root / s).is_dir()), name)
     flat = (root / sequence / "rgb").is_dir()
-    images, labels = ("rgb", "label") if flat else (f"RGB/{config.camera}", f"GT/LABELS/{config.camera}")
+    images, labels = ("rgb", "label") if flat else (f"RGB/{CAMERA}", f"GT/LABELS/{CAMERA}")
     listed = list_files(root / sequence / images, ".png", f"extract {sequence}.rar there, or change `sequences`")
     known = list_files(root / sequence / labels, ".png", f"extract the labels of {sequence}.rar there")
     matched = labels_of(listed, root / sequence / labels, known, "restore them, or remove the frames without a label")
@@ -59,7 +60,7 @@ def _index_sequence(root: Path, name: str, config: SynthiaConfig) -> Video:
     height, width = read_image(root, f"{sequence}/{images}/{listed[0]}").shape[:2]
     if height <= config.crop_bottom:
         raise UserError(f"crop_bottom {config.crop_bottom} removes all {height} rows of the frames: lower it")
-    times = (round(int(Path(file).stem) / config.rate, 6) for file in listed)
+    times = (round(int(Path(file).stem) / RATE, 6) for file in listed)
     frames = tuple(
         Frame(f"{sequence}/{images}/{file}", f"{sequence}/{labels}/{matched[file]}", time)
         for file, time in zip(listed, times, strict=True)
@@ -78,8 +79,8 @@ def _member_path(config: SynthiaConfig, name: str) -> str | None:
 
 
 def _select_members(config: SynthiaConfig, paths: set[str], _: ListReader) -> set[str]:
-    """Select the archive members to extract: the images and labels of the configured camera, without depth."""
-    folders = ("rgb", "label", f"RGB/{config.camera}", f"GT/LABELS/{config.camera}")
+    """Select the archive members to extract: the images and labels of `CAMERA`, without depth."""
+    folders = ("rgb", "label", f"RGB/{CAMERA}", f"GT/LABELS/{CAMERA}")
     wanted = {f"{sequence}/{folder}" for sequence in config.sequences for folder in folders}
     return {path for path in paths if path.endswith(".png") and path.rpartition("/")[0] in wanted}
 

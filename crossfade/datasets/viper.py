@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Literal
 
-from pydantic import NonNegativeInt, PositiveFloat, PositiveInt
+from pydantic import NonNegativeInt, PositiveInt
 
 from crossfade.core.errors import UserError
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
@@ -23,8 +23,10 @@ from crossfade.datasets.spec import DatasetSpec
 from crossfade.media.folders import check_complete, existing_folder, list_files, list_folders
 from crossfade.media.images import read_image
 
+RATE = 15.0
+"""Frames per second."""
 CAR = 24
-"""The id of the class "car", which includes the ego vehicle."""
+"""The id of the class "car", which includes the ego vehicle; that is ignored."""
 _NAME = re.compile(r"(?P<sequence>\d+)_(?P<number>\d+)\.(?:jpg|png)$")
 
 
@@ -35,16 +37,12 @@ class ViperConfig(FolderConfig):
         splits: the splits to index.
         step: distance between the frames that are taken (published settings: 10).
         before: number of earlier frames that are indexed with each taken frame.
-        without_ego: whether to ignore the ego vehicle, the region of "car" that touches the middle of the bottom row.
-        rate: frames per second.
     """
 
     kind: Literal["viper"] = "viper"
     splits: tuple[Literal["train", "val"], ...] = ("train",)
     step: PositiveInt = 10
     before: NonNegativeInt = 1
-    without_ego: bool = True
-    rate: PositiveFloat = 15.0
 
 
 def prepare(config: ViperConfig, folder: Path, workers: int = 1) -> Manifest:
@@ -59,7 +57,7 @@ def prepare(config: ViperConfig, folder: Path, workers: int = 1) -> Manifest:
         raise UserError(f"no labeled frame in {root} has a number that is a multiple of {config.step}: lower `step`")
     hint = "extract the archives of in-between images (*[1-9]), or lower `before`"
     check_complete(missing, len(videos) * (config.before + 1), hint)
-    reading = Reading(labels="palette", ego_class=CAR if config.without_ego else None)
+    reading = Reading(labels="palette", ego_class=CAR)
     height, width = read_image(root, videos[0].frames[0].image).shape[:2]
     sized = tuple(replace(video, size=(height, width)) for video in videos)  # sizes are checked when a pair is indexed
     return Manifest(folder.name, "viper", root, sized, reading=reading).save(folder)
@@ -83,7 +81,7 @@ def _index_sequence(root: Path, split: str, sequence: str, config: ViperConfig, 
             if f"{stem}.jpg" not in images:
                 missing.append(folder / f"{stem}.jpg")
             known = f"{split}/cls/{sequence}/{stem}.png" if f"{stem}.png" in labels else None
-            frames.append(Frame(f"{split}/img/{sequence}/{stem}.jpg", known, round(number / config.rate, 6)))
+            frames.append(Frame(f"{split}/img/{sequence}/{stem}.jpg", known, round(number / RATE, 6)))
         yield Video(f"{sequence}_{match['number']}", split, (0, 0), tuple(frames))
 
 

@@ -11,7 +11,7 @@ import re
 from pathlib import Path
 from typing import Literal
 
-from pydantic import Field, PositiveFloat
+from pydantic import Field
 
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
 from crossfade.datasets.acquire import ArchiveSelection, FolderConfig
@@ -20,13 +20,15 @@ from crossfade.datasets.spec import DatasetSpec
 from crossfade.media.folders import existing_folder, labels_of, list_files, listed_paths, read_lines
 from crossfade.media.images import read_image
 
+RATE = 15.0
+"""Frames per second."""
+
 
 class VspwConfig(FolderConfig):
-    """Configuration of VSPW; `root` contains train.txt, val.txt and data/, and `rate` is in frames per second."""
+    """Configuration of VSPW; `root` contains train.txt, val.txt and data/."""
 
     kind: Literal["vspw"] = "vspw"
     splits: tuple[Literal["train", "val", "test"], ...] = Field(default=("train", "val"), min_length=1)
-    rate: PositiveFloat = 15.0
 
 
 def prepare(config: VspwConfig, folder: Path, workers: int = 1) -> Manifest:
@@ -36,7 +38,7 @@ def prepare(config: VspwConfig, folder: Path, workers: int = 1) -> Manifest:
     for split in dict.fromkeys(config.splits):
         hint = f"it is part of the archive; is {root} the folder that contains data/?"
         listed = [_listed_video(line) for _, line in read_lines(root / f"{split}.txt", hint, _listed_video)]
-        videos += [_index_video(root, split, video, config.rate) for video in listed]
+        videos += [_index_video(root, split, video) for video in listed]
     return Manifest(folder.name, "vspw", root, tuple(videos), reading=Reading(labels="palette")).save(folder)
 
 
@@ -44,7 +46,7 @@ def _listed_video(line: str) -> str:
     return listed_paths(line)[0]
 
 
-def _index_video(root: Path, split: str, video: str, rate: float) -> Video:
+def _index_video(root: Path, split: str, video: str) -> Video:
     """Index one video; its timestamps come from the order of the frames, not from the numbers in their names."""
     base = f"data/{video}"
     hint = f"{split}.txt lists this video: extract it there, or remove the line"
@@ -54,7 +56,7 @@ def _index_video(root: Path, split: str, video: str, rate: float) -> Video:
         known = list_files(folder, ".png", hint)
         masks = labels_of(images, folder, known, "restore them, or remove the frames without a mask")
     frames = [
-        Frame(f"{base}/origin/{image}", f"{base}/mask/{masks[image]}" if masks else None, round(k / rate, 6))
+        Frame(f"{base}/origin/{image}", f"{base}/mask/{masks[image]}" if masks else None, round(k / RATE, 6))
         for k, image in enumerate(images)
     ]
     height, width = read_image(root, frames[0].image).shape[:2]

@@ -6,11 +6,11 @@ ids (`masks`), which stand for classes (`classes`). `overview` then tells the us
 Where to mend what is misread:
 
     A file is taken for a photo, a label or a depth map, and is none
-        by its path                             files.paths, with the words in pictures.names
-        by its pixels                           pictures.content; files.kinds weighs the two
+        by its path                             files.paths, with the words in media.pictures.names
+        by its pixels                           media.pictures.content; files.kinds weighs the two
         among a renderer's passes or arrays     files.passes, files.arrays
     A mask has wrong ids or a wrong shape
-        as a palette, 16 bits or an array       masks.stored_values, pictures.array_formats
+        as a palette, 16 bits or an array       masks.stored_values, media.pictures.array_formats
         turned, or of another size              masks.exif_rotation, masks.resized_copies
         in any other way                        masks.reader
     A color gets the wrong class
@@ -26,9 +26,7 @@ Where to mend what is misread:
         or `init` takes the wrong one           classes.source_classes
     A label is given to the wrong frame
         by its name                             assignment.by_name for footage, files.paths for a folder of images
-        by the picture that it was drawn on     assignment.by_picture, pictures.likeness
+        by the picture that it was drawn on     assignment.by_picture, media.pictures.likeness
         by the video that an export names       assignment.stated_videos, exports.cvat_videos
         where these disagree                    assignment.match
-
-This file imports nothing, because `crossfade.data` uses `pictures`, and the other modules use `crossfade.data`.
 """

@@ -3,7 +3,7 @@
 import logging
 import os
 import re
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from pathlib import Path, PurePosixPath
 
 from crossfade.core.errors import UserError
@@ -84,6 +84,18 @@ def list_files(folder: Path, ending: str, hint: str) -> list[str]:
 def files_with_suffix(folder: Path, suffixes: Collection[str]) -> list[Path]:
     """List the files of a folder whose suffix in lower case is one of `suffixes`, sorted and without hidden ones."""
     return sorted(path for path in folder.iterdir() if path.suffix.lower() in suffixes and not is_hidden(path.name))
+
+
+def files_below(root: Path) -> Iterator[str]:
+    """Yield the relative paths of the files below a folder, without hidden ones, and each linked folder's once."""
+    seen: set[Path] = set()
+    for folder, inner, files in os.walk(root, followlinks=True):
+        place = real_path(Path(folder))
+        inner[:] = [] if place in seen else sorted(name for name in inner if not is_hidden(name))
+        if place not in seen:
+            seen.add(place)
+            prefix = "".join(f"{part}/" for part in Path(folder).relative_to(root).parts)
+            yield from (prefix + name for name in files if not is_hidden(name))
 
 
 def list_folders(folder: Path, hint: str) -> list[str]:

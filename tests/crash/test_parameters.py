@@ -33,7 +33,7 @@ def base() -> dict[str, Any]:
     """The default experiment with two of its recipes, and an entry of every further form."""
     raw: dict[str, Any] = yaml.safe_load(experiment_text("street"))
     raw["recipes"] = {name: raw["recipes"][name] for name in ("source_only", "stcl")}
-    raw["data_sets"]["footage"] = {"kind": "footage", "rate": 12.0, "clip_frames": 12, "clips": 40, "still": 0.1}
+    raw["data_sets"]["footage"] = {"kind": "footage", "rate": 12.0, "clip_frames": 12, "clips": 40}
     raw["optical_flow"]["footage"] = {"estimator": "dis", "preset": "medium", "spans": [1, 2], "max_gap": 0.25}
     teacher = {"decay": 0.9}
     longer = {"start": "stcl", "network": "lite0", "method": {"name": "mic", "teacher": teacher}}

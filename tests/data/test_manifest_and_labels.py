@@ -27,7 +27,7 @@ from crossfade.data.checks import (
 from crossfade.data.label_space import label_space_names, load_label_space
 from crossfade.data.manifest import Manifest, Reading
 from crossfade.data.manifest_io import read_about
-from crossfade.datasets.footage.labels import read_table
+from crossfade.labels.classes.id_table import read_table
 from crossfade.media.images import read_image, read_label, split_ref
 from crossfade.media.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter, check_fits
 

@@ -191,12 +191,6 @@ def test_needed_members_of_bdd_are_stills_and_their_videos(tmp_path):
     videos = [f"videos/train/{file}" for file in ("a.mov", "a_0000305.jpg", "a_0000306.jpg", "a_0000307.jpg", "c.mov")]
     assert below(tmp_path / "raw") == [*own, *videos, "videos/val/c_305.jpg", "videos/val/c_306.jpg"]
 
-    (tmp_path / "mine.txt").write_text("a_307\n")
-    raw |= {"root": str(tmp_path / "listed"), "splits": ["val"], "lists": {"val": str(tmp_path / "mine.txt")}}
-    with pytest.raises(UserError, match=r"a\.mov"):
-        prepare_data_set(raw, tmp_path / "data/b")
-    assert below(tmp_path / "listed") == [still[0].format("train", "a"), still[1].format("train", "a"), *videos[:4]]
-
 
 def test_stills_and_labels_of_camvid_are_recognized_by_name(tmp_path):
     gray = label(3)

@@ -189,7 +189,7 @@ def test_4k_frames_are_shrunk_while_reading(tmp_path):
             writer.add(big[:, 64 * k : 64 * k + 3840])
     path = tmp_path / "big.mp4"
     assert open_frames(path).size == (2160, 3840)
-    manifest = prepare(FootageConfig(videos=str(path), clip_frames=3, still=0.1), tmp_path / "footage")
+    manifest = prepare(FootageConfig(videos=str(path), clip_frames=3), tmp_path / "footage")
     assert {video.size for video in manifest.videos} == {(480, 853)}
     kept = manifest.image(manifest.videos[0].frames[0].image)
     assert np.abs(kept.astype(int) - cv2.resize(big[:, :3840], (853, 480), interpolation=cv2.INTER_AREA)).mean() < 4
@@ -210,7 +210,7 @@ def test_memory_does_not_grow_with_the_length_of_footage(tmp_path):
         peaks[minutes] = tracemalloc.get_traced_memory()[1]
         tracemalloc.stop()
         assert len(seen.times) == minutes * 720
-        assert len(find_stretches(0, seen, FootageConfig(videos="x", cut=50))) >= minutes * 50
+        assert len(find_stretches(0, seen, FootageConfig(videos="x"))) >= minutes * 50
     frames = (10 - 1) * 720
     assert (peaks[10] - peaks[1]) / frames < 200  # bytes; a thumbnail alone has 2,304
 

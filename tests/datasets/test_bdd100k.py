@@ -1,4 +1,4 @@
-"""BDD100K in a tiny copy of its layout: stills with labels, and videos around frame 307 (here 7)."""
+"""BDD100K in a tiny copy of its layout: stills with labels, and videos around frame 307."""
 
 import re
 
@@ -14,7 +14,7 @@ from crossfade.media.video.writer import VideoWriter
 
 
 def shown(manifest, ref) -> int:
-    return round(float(manifest.image(ref)[8:-8, 8:24].mean()) / 20)
+    return 300 + round(float(manifest.image(ref)[8:-8, 8:24].mean()) / 20)
 
 
 TURNS = [None, cv2.ROTATE_180, cv2.ROTATE_90_CLOCKWISE, cv2.ROTATE_90_COUNTERCLOCKWISE]
@@ -30,8 +30,8 @@ def test_neighbors_come_from_the_video_and_are_rotated_like_the_still(tmp_path, 
     ]
     frames = manifest.videos[0].frames
     assert [f.label is not None for f in frames] == [False, False, True]
-    assert [shown(manifest, f.image) for f in frames[:2]] == [3, 5]
-    assert [round(f.time * 30) for f in frames] == [3, 5, 7]
+    assert [shown(manifest, f.image) for f in frames[:2]] == [305, 306]
+    assert [round(f.time * 30) for f in frames] == [305, 306, 307]
     still = cv2.cvtColor(cv2.imread(str(tmp_path / "raw/images/10k/train/0004a4c0-d4dff0ad.jpg")), cv2.COLOR_BGR2RGB)
     assert np.array_equal(manifest.image(frames[2].image), still)
     domain = Domain(manifest, None, load_label_space("cityscapes19"), SIZE, ("val",))
@@ -42,29 +42,16 @@ def test_neighbors_come_from_the_video_and_are_rotated_like_the_still(tmp_path, 
     assert len(ClipDataset(domain, (-2, -1, 0), labels=True)) == 1
 
 
-def test_frame_of_the_video_can_replace_the_still(tmp_path):
-    manifest = index(bdd(tmp_path / "raw") | {"labeled": "video", "after": 1}, tmp_path)
-    frames = manifest.videos[0].frames
-    assert [shown(manifest, f.image) for f in frames] == [3, 5, 7, 9]
-    assert [f.label is not None for f in frames] == [False, False, True, False]
-
-
-def test_lists_select_stills_with_frames_extracted_by_the_user(tmp_path):
-    """UnifiedVideoDA's lists refer to stills of 10k's train for both splits, with the number of the frame."""
+def test_frames_extracted_by_the_user_are_used(tmp_path):
     raw = bdd(tmp_path / "raw", videos=())
-    for k in (3, 5, 7):
+    for k in (305, 306):
         write(tmp_path / f"raw/frames/00054602-3bf57337_{k}.jpg", bdd_frame(k)[..., ::-1])
-    (tmp_path / "raw/val.txt").write_text("00054602-3bf57337_7\n")
-    raw |= {"splits": ["val"], "lists": {"val": "val.txt"}, "videos": "frames"}
+    raw |= {"videos": "frames"}
     manifest = index(raw, tmp_path)
-    assert [(v.split, v.name) for v in manifest.videos] == [("val", "00054602-3bf57337")]
-    assert [shown(manifest, f.image) for f in manifest.videos[0].frames[:2]] == [3, 5]
-    (tmp_path / "raw/frames/00054602-3bf57337_5.jpg").unlink()
-    assert "_5.jpg is missing: extract it from the video" in refusal(raw, tmp_path)
-    (tmp_path / "raw/val.txt").write_text("00054602-3bf57337_7\n\n00054602-3bf57337\n")
-    assert "val.txt lists 00054602-3bf57337 twice, in lines 1 and 3: remove" in refusal(raw, tmp_path)
-    (tmp_path / "raw/val.txt").write_text("unknown_7\n")
-    assert "val.txt refers to unknown, but" in refusal(raw, tmp_path)
+    assert [(v.split, v.name) for v in manifest.videos] == [("train", "00054602-3bf57337")]
+    assert [shown(manifest, f.image) for f in manifest.videos[0].frames[:2]] == [305, 306]
+    (tmp_path / "raw/frames/00054602-3bf57337_306.jpg").unlink()
+    assert "_306.jpg is missing: extract it from the video" in refusal(raw, tmp_path)
 
 
 @pytest.mark.parametrize("videos", [True, False])
@@ -73,7 +60,7 @@ def test_content_does_not_depend_on_the_place_of_the_data(tmp_path, videos):
     for place in (tmp_path / "A", tmp_path / "B"):
         raw = bdd(place / "raw", videos=("7d06fefd-f7be05a6",) if videos else ())
         if not videos:
-            for k in (3, 5, 7):
+            for k in (305, 306):
                 write(place / f"frames/7d06fefd-f7be05a6_{k}.jpg", bdd_frame(k)[..., ::-1])
             raw["videos"] = str(place / "frames")
         index(raw, place)
@@ -108,9 +95,8 @@ def test_images_and_labels_that_do_not_match_are_counted(tmp_path, caplog):
 
 def test_user_errors(tmp_path):
     raw = bdd(tmp_path / "raw", length=5)
-    assert "ends before frame 5" in refusal(raw, tmp_path)
+    assert "ends before frame 306" in refusal(raw, tmp_path)
     assert not list((tmp_path / "data").rglob("*.zip"))
-    assert "has no 4 frames before frame 7: lower `before`" in refusal(raw | {"before": 4}, tmp_path)
     assert "there is no folder" in refusal(raw | {"videos": "nowhere"}, tmp_path)
     (tmp_path / "empty").mkdir()
     assert "none of 3 stills has a video" in refusal(raw | {"videos": str(tmp_path / "empty")}, tmp_path)

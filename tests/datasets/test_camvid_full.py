@@ -94,11 +94,11 @@ def test_few_unknown_colors_are_ignored_and_resized_labels_refused(tmp_path):
 def test_neighbors_are_extracted_from_videos_at_the_published_shift(tmp_path):
     raw = stills(tmp_path / "raw", ["0016E5_00004", "0001TP_006664", "Seq05VD_f00002"])
     videos(tmp_path / "raw/videos")
-    manifest = prepare_data_set(raw | {"sequences": "videos", "before": 4, "after": 1}, tmp_path / "data/camvid")
+    manifest = prepare_data_set(raw | {"sequences": "videos", "before": 4}, tmp_path / "data/camvid")
     assert [(v.split, v.name, len(v.frames)) for v in manifest.videos] == [
-        ("train", "0001TP_006664", 6),
-        ("train", "0016E5_00004", 6),
-        ("test", "Seq05VD_f00002", 5),  # its fourth frame back would be before the video
+        ("train", "0001TP_006664", 5),
+        ("train", "0016E5_00004", 5),
+        ("test", "Seq05VD_f00002", 4),  # its fourth frame back would be before the video
     ]
     for video in manifest.videos:
         (now,) = [k for k, frame in enumerate(video.frames) if frame.label is not None]
@@ -120,7 +120,7 @@ def test_wrong_shift_is_an_error_that_names_the_right_one(tmp_path):
     assert "is it the right video" in refusal(raw, tmp_path)
     (folder / "0016E5.mp4").unlink()
     assert "contains no video of the sequence 0016E5: put 0016E5 (.MXF or .avi) there" in refusal(raw, tmp_path)
-    assert "`before` and `after` need the sequences" in refusal(raw | {"sequences": None}, tmp_path)
+    assert "`before` needs the sequences" in refusal(raw | {"sequences": None}, tmp_path)
 
 
 @pytest.mark.parametrize("by", ["number", "index"])

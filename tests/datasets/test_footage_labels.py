@@ -16,7 +16,8 @@ from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.footage.index import prepare
-from crossfade.datasets.footage.labels import find_labels, plan_clips, read_table
+from crossfade.datasets.footage.labels import find_labels, plan_clips
+from crossfade.labels.classes.id_table import read_table
 from crossfade.media.video.reader import open_frames
 from crossfade.pipeline.config.experiments import experiment_text
 from crossfade.pipeline.config.schema import check_params

@@ -113,16 +113,16 @@ def cityscapes(root, labels="labelIds", images="leftImg8bit_sequence"):
 
 
 def bdd_frame(k: int) -> np.ndarray:
-    """Frame k of every video: its brightness tells which."""
+    """Frame k of every video: from 300 on, its brightness tells which."""
     image = photo(3) // 2
-    image[:, :32] = 20 * k
+    image[:, :32] = 20 * max(0, k - 300)
     return image[..., ::-1]
 
 
-def bdd(root, videos=("0004a4c0-d4dff0ad", "7d06fefd-f7be05a6"), length=12, turn=None):
+def bdd(root, videos=("0004a4c0-d4dff0ad", "7d06fefd-f7be05a6"), length=309, turn=None):
     for split, names in BDD_STILLS.items():
         for name in names:
-            write(root / f"images/10k/{split}/{name}.jpg", bdd_frame(7)[..., ::-1])
+            write(root / f"images/10k/{split}/{name}.jpg", bdd_frame(307)[..., ::-1])
             write(root / f"labels/sem_seg/masks/{split}/{name}.png", ids([0, 1, 10, 11, 13, 18, 255, 2]))
     for name in videos:
         path = root / f"videos/{'val' if name.startswith('7') else 'train'}/{name}.mp4"
@@ -130,7 +130,7 @@ def bdd(root, videos=("0004a4c0-d4dff0ad", "7d06fefd-f7be05a6"), length=12, turn
         with VideoWriter(path, 30) as writer:
             for k in range(length):
                 writer.add(bdd_frame(k) if turn is None else cv2.rotate(bdd_frame(k), turn))
-    return {"kind": "bdd", "root": str(root), "frame": 7, "before": 2, "stride": 2}
+    return {"kind": "bdd", "root": str(root)}
 
 
 def vspw(root):

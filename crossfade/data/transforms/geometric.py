@@ -9,16 +9,17 @@ from typing import NamedTuple
 
 import torch
 import torch.nn.functional as F
-from pydantic import BaseModel, ConfigDict, Field, model_validator
+from pydantic import Field, model_validator
 from torch import Tensor
 
 from crossfade.core.device import constant, may_be_any
+from crossfade.core.validation import Section
 from crossfade.data.clip import IGNORE, Clip
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.media.optical_flow.warp import warp
 
 
-class GeometricConfig(BaseModel):
+class GeometricConfig(Section):
     """Options of the random horizontal flip and zoom.
 
     Attributes:
@@ -26,8 +27,6 @@ class GeometricConfig(BaseModel):
         scale: range of the zoom factor, drawn log-uniformly. Above 1 a random window is cropped and enlarged; below 1
             the clip is shrunk, the rest is filled by reflection, and its labels are ignored.
     """
-
-    model_config = ConfigDict(extra="forbid", frozen=True)
 
     flip: float = Field(default=0.5, ge=0.0, le=1.0)
     scale: tuple[float, float] = (0.8, 1.5)

@@ -9,10 +9,11 @@ from collections.abc import Callable
 from dataclasses import replace
 
 import torch
-from pydantic import BaseModel, ConfigDict, Field, NonNegativeFloat
+from pydantic import Field, NonNegativeFloat
 from torch import Tensor
 
 from crossfade.core.device import constant, may_be_any, widest_float, without_autocast
+from crossfade.core.validation import Section
 from crossfade.data.clip import Clip
 
 CAFFE_MEAN_RGB = (122.67891434, 116.66876762, 104.00698793)
@@ -21,7 +22,7 @@ RGB_TO_YIQ = torch.tensor(
 )
 
 
-class PhotometricConfig(BaseModel):
+class PhotometricConfig(Section):
     """Options of the color jitter, blur and noise.
 
     Attributes:
@@ -36,8 +37,6 @@ class PhotometricConfig(BaseModel):
             values in [0, 1].
         shared: whether all frames of a clip get the same augmentation; False: each frame gets its own.
     """
-
-    model_config = ConfigDict(extra="forbid", frozen=True)
 
     probability: float = Field(default=0.8, ge=0.0, le=1.0)
     brightness: float = Field(default=0.4, ge=0.0, lt=1.0)

@@ -7,10 +7,11 @@ share one table, and sorts all pixels instead of counting 256 levels.
 from dataclasses import replace
 
 import torch
-from pydantic import BaseModel, ConfigDict, Field, model_validator
+from pydantic import Field, model_validator
 from torch import Tensor
 
 from crossfade.core.device import widest_float
+from crossfade.core.validation import Section
 from crossfade.data.clip import Clip
 
 LEVELS = 256
@@ -19,7 +20,7 @@ BLACK = 0.02
 """Pixels up to this value say nothing about the exposure: they are a scanner's ground, or the rim of an endoscope."""
 
 
-class TargetStyleConfig(BaseModel):
+class TargetStyleConfig(Section):
     """Options of the style transfer from target frames to source clips.
 
     Attributes:
@@ -27,8 +28,6 @@ class TargetStyleConfig(BaseModel):
             matching), the other half the amplitudes of the lowest frequencies (FDA, Yang and Soatto, CVPR 2020).
         amplitude: range of the share of the spectrum that is replaced, see `swap_amplitude`.
     """
-
-    model_config = ConfigDict(extra="forbid", frozen=True)
 
     probability: float = Field(default=0.6, gt=0.0, le=1.0)
     amplitude: tuple[float, float] = (0.005, 0.05)

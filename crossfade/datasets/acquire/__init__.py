@@ -2,16 +2,17 @@
 
 from pathlib import Path
 
-from pydantic import BaseModel, ConfigDict, field_validator
+from pydantic import field_validator
 
 from crossfade.core.files import expanded
+from crossfade.core.validation import Section
 from crossfade.datasets.acquire.archive import open_archive
 from crossfade.datasets.acquire.download import RemoteFile, download_files
 from crossfade.datasets.acquire.extract import extract_members
 from crossfade.datasets.acquire.select import ArchiveSelection, select_members
 
 
-class FolderConfig(BaseModel):
+class FolderConfig(Section):
     """Base of the configurations of data sets whose files lie in one folder.
 
     Attributes:
@@ -21,8 +22,6 @@ class FolderConfig(BaseModel):
         fetch: files that are downloaded first; those that are archives are then treated like `archives`.
         pack: whether the frames and labels are copied into the project, see `crossfade.data.packing`.
     """
-
-    model_config = ConfigDict(extra="forbid", frozen=True)
 
     root: Path
     archives: tuple[Path, ...] = ()

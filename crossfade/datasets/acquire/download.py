@@ -15,11 +15,12 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
-from pydantic import BaseModel, ConfigDict, Field, field_validator
+from pydantic import Field, field_validator
 
 from crossfade.core.errors import DISK_FULL, UserError
 from crossfade.core.files import sha256
 from crossfade.core.progress import ProgressBar
+from crossfade.core.validation import Section
 from crossfade.datasets.acquire.extract import check_free_space
 
 ATTEMPTS = 5
@@ -37,7 +38,7 @@ TRANSIENT = frozenset({408, 425, 429, 500, 502, 503, 504})
 RANGE_NOT_SATISFIABLE = 416
 
 
-class RemoteFile(BaseModel):
+class RemoteFile(Section):
     """A file to download.
 
     Attributes:
@@ -45,8 +46,6 @@ class RemoteFile(BaseModel):
         sha256: SHA-256 of the whole file, 64 lower-case hexadecimal digits.
         to: path below the data set's folder; None for an archive, which is kept beside the folder and extracted from.
     """
-
-    model_config = ConfigDict(extra="forbid", frozen=True)
 
     url: str
     sha256: str = Field(pattern=r"^[0-9a-f]{64}$")

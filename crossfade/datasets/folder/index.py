@@ -48,9 +48,9 @@ from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label, Matches, counted, label_count, left_out, places, range_notes
 from crossfade.labels.subset import describe_folders, describe_scored_labels, describe_subset
 from crossfade.media.folders import existing_folder, files_with_suffix, real_path
-from crossfade.media.images import image_size, read_image
+from crossfade.media.images import IMAGE_SUFFIXES, image_size, read_image
 from crossfade.media.pictures.array_formats import ARRAY_SUFFIXES, HDF5_SUFFIXES
-from crossfade.media.video.folder import IMAGE_SUFFIXES, in_order
+from crossfade.media.video.folder import in_order
 from crossfade.media.video.reader import VIDEO_SUFFIXES, FolderFrames
 
 TOO_DENSE = "scoring all labels would leave too few frames to adapt to; to score all, add footage without labels"

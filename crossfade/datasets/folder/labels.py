@@ -14,8 +14,6 @@ from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label
 from crossfade.media.images import image_size
 
-__all__ = ["CONVERTED", "Labels", "check_classes", "id_table", "read_labels", "table_of"]
-
 CONVERTED = "labels.zip"
 """The archive of the converted labels, beside the manifest."""
 
@@ -29,7 +27,7 @@ class Labels:
     notes: Sequence[str] = ()
 
 
-def read_labels(labels: Sequence[Label | Path], config: OwnFolderConfig, folder: Path) -> Labels:
+def read_labels(labels: Sequence[Label], config: OwnFolderConfig, folder: Path) -> Labels:
     """Convert the labels that are not plain PNGs of ids, into an archive in the data set's `folder`.
 
     Raises:
@@ -37,9 +35,8 @@ def read_labels(labels: Sequence[Label | Path], config: OwnFolderConfig, folder:
     """
     if not labels:
         return Labels()
-    known = [label if isinstance(label, Label) else Label(label) for label in labels]
-    reader = LabelReader(known, id_table(config))
-    sizes = {label.path: image_size(label.photo or label.path) for label in known}
+    reader = LabelReader(labels, id_table(config))
+    sizes = {label.path: image_size(label.photo or label.path) for label in labels}
     converted = [path for path, size in sizes.items() if not reader.is_plain(path, size)]
     place = commonpath([path.parent for path in sizes])
     names = {path: str(path.relative_to(place).with_suffix(".png")) for path in converted}

@@ -19,8 +19,7 @@ from crossfade.labels.files.paths import Picture, describe, sort_out
 from crossfade.labels.matches import Label
 from crossfade.labels.subset import describe_scored_labels, sample_source
 from crossfade.media.folders import listed_paths, read_lines
-from crossfade.media.images import read_image
-from crossfade.media.video.folder import IMAGE_SUFFIXES
+from crossfade.media.images import IMAGE_SUFFIXES, read_image
 
 SHARES: Mapping[str, float] = {"train": 0.8, "val": 0.2}
 """The default split fractions, for a folder that defines no splits."""

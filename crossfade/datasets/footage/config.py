@@ -4,9 +4,10 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Literal, Self
 
-from pydantic import BaseModel, ConfigDict, Field, NonNegativeInt, model_validator
+from pydantic import Field, NonNegativeInt, model_validator
 
 from crossfade.core.files import expanded
+from crossfade.core.validation import Section
 from crossfade.labels.assignment.annotated_pictures import inputs_beside
 from crossfade.labels.classes.id_table import is_file_table
 from crossfade.media.video.moments import CLIP_RATE
@@ -14,17 +15,15 @@ from crossfade.media.video.source import FrameSource
 from crossfade.media.video.tracks import file_of
 
 
-class EarlierLabels(BaseModel):
+class EarlierLabels(Section):
     """Further labels of the footage, with `folder`, `table` and `videos` as in `FootageLabels`."""
-
-    model_config = ConfigDict(extra="forbid", frozen=True)
 
     folder: Path
     table: str
     videos: tuple[NonNegativeInt, ...] = ()
 
 
-class FootageLabels(BaseModel):
+class FootageLabels(Section):
     """Label images for some frames of the footage.
 
     Attributes:
@@ -38,8 +37,6 @@ class FootageLabels(BaseModel):
         earlier: further labels, the oldest first, which are joined with these by the names of their classes. Of two
             labels of one frame, the later counts.
     """
-
-    model_config = ConfigDict(extra="forbid", frozen=True)
 
     folder: Path
     table: str
@@ -69,7 +66,7 @@ class FootageLabels(BaseModel):
         return self.of([*map(changed, self.parts)], self.for_oracle)
 
 
-class FootageConfig(BaseModel):
+class FootageConfig(Section):
     """Configuration of footage: which videos are read, and which clips of them are kept.
 
     Attributes:
@@ -82,12 +79,6 @@ class FootageConfig(BaseModel):
             few otherwise.
         clips: the largest number of clips that are kept, evenly spaced over all clips that were found.
         height: larger frames are reduced to this height, pixels.
-        cut: a cut is detected where the frame difference is this many times its local median. A false cut loses a clip;
-            a missed cut leads to optical flow between unrelated images.
-        still: the motion threshold below which parts of a video are left out as static (a parked car, duplicated
-            frames). A part is static if consecutive frames differ by less than this many gray levels (of 255) on
-            average, and nowhere by five times as much. 0 keeps all parts. Of a shot that is static throughout, a few
-            clips are kept.
         validation: share of the clips that form the split "val", the last ones; they are never trained on.
         validation_of_each: whether "val" takes the last clips of each video, proportionally, not the last overall.
         labels: label images for some frames. Clips around these are kept in addition, for evaluation, and no other clip
@@ -103,8 +94,6 @@ class FootageConfig(BaseModel):
             the project's.
     """
 
-    model_config = ConfigDict(extra="forbid", frozen=True)
-
     kind: Literal["footage"] = "footage"
     videos: str | tuple[str, ...]
     found: str = ""
@@ -112,8 +101,6 @@ class FootageConfig(BaseModel):
     clip_frames: int = Field(default=12, ge=3)
     clips: int = Field(default=60, ge=2)
     height: int = Field(default=480, ge=32)
-    cut: float = Field(default=2.5, gt=1)
-    still: float = Field(default=1.0, ge=0)
     validation: float = Field(default=0.2, gt=0, lt=1)
     validation_of_each: bool = False
     labels: FootageLabels | None = None

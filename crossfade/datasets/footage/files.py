@@ -11,10 +11,10 @@ from crossfade.core.errors import UserError
 from crossfade.core.files import expanded
 from crossfade.datasets.footage.config import FootageConfig, input_paths
 from crossfade.media.folders import files_with_suffix, is_hidden, real_path
-from crossfade.media.images import HEIC_SUFFIXES
+from crossfade.media.images import HEIC_SUFFIXES, IMAGE_SUFFIXES
 from crossfade.media.video.addresses import is_address, shown
 from crossfade.media.video.contents import MASKS, Contents, named_views
-from crossfade.media.video.folder import IMAGE_SUFFIXES, frame_files
+from crossfade.media.video.folder import frame_files
 from crossfade.media.video.reader import VIDEO_SUFFIXES, FrameSource, open_frames
 from crossfade.media.video.tracks import BAG_SUFFIXES, file_of, is_bag_folder, split_pattern, split_track, with_track
 
@@ -28,11 +28,6 @@ def find_videos(patterns: Sequence[str]) -> list[Path]:
     return _find(patterns)[0]
 
 
-def left_out(patterns: Sequence[str]) -> dict[str, list[Path]]:
-    """List the entries of the given folders that are not read, as {kind of entry: paths}."""
-    return _find(patterns)[1]
-
-
 def find_noted(patterns: Sequence[str]) -> tuple[dict[Path, bool], list[str]]:
     """Return {path: whether the user has named it} of `find_videos`, and notes on what is left out.
 
@@ -43,10 +38,8 @@ def find_noted(patterns: Sequence[str]) -> tuple[dict[Path, bool], list[str]]:
     return {path: real_path(path) in named and not _is_picture(path) for path in paths}, _describe(unread)
 
 
-def open_videos(
-    patterns: Sequence[str], most: int | None = None, own_sizes: bool = False
-) -> tuple[dict[Path, FrameSource], list[str]]:
-    """Open up to `most` of the videos that the patterns match, skipping those that cannot be read.
+def open_videos(patterns: Sequence[str]) -> tuple[dict[Path, FrameSource], list[str]]:
+    """Open the videos that the patterns match, skipping those that cannot be read.
 
     Returns {path: frame source} and notes on all that was left out; a damaged video yields its readable frames. Raises
     a UserError if a pattern matches nothing, an explicitly named video is damaged, or no video can be read.
@@ -55,10 +48,8 @@ def open_videos(
     found: dict[Path, FrameSource] = {}
     errors: dict[Path, UserError] = {}
     for path, is_named in paths.items():
-        if len(found) == most:
-            break
         try:
-            found[path] = open_frames(path, partly=not is_named or path.is_dir(), own_sizes=own_sizes)
+            found[path] = open_frames(path, partly=not is_named or path.is_dir())
         except UserError as error:
             if is_named:
                 raise
@@ -105,7 +96,7 @@ def _describe(unread: Mapping[str, Sequence[Path]]) -> list[str]:
 
 
 def _find(patterns: Sequence[str]) -> tuple[list[Path], dict[str, list[Path]]]:
-    """Return what `find_videos` and `left_out` do."""
+    """Return what `find_videos` does, and the entries that are not read, as {kind of entry: paths}."""
     found: list[Path] = []
     unread: dict[str, list[Path]] = defaultdict(list)
     pictures: dict[Path, list[Path]] = {}

@@ -27,7 +27,6 @@ from crossfade.datasets.footage.config import FootageConfig, input_paths
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.labels import (
     MIN_CLIP_FRAMES,
-    IdTable,
     LabeledClip,
     by_video,
     check_apart,
@@ -37,12 +36,11 @@ from crossfade.datasets.footage.labels import (
     merge_clips,
     plan_clips,
     read_clips,
-    read_labels,
-    read_table,
 )
 from crossfade.datasets.footage.survey import Stretch, Survey, find_stretches, shot_starts, survey_video
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.labels.batches import joined
+from crossfade.labels.classes.id_table import IdTable, read_table
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Matches, counted
 from crossfade.labels.subset import describe_scored_labels
@@ -339,10 +337,10 @@ def _write_labeled_clips(
         small = partial(shrink, height=config.height)
         for plan, indices, times, images in read_clips(source, own, config.rate, small):
             size = (images[0].shape[1], images[0].shape[0])
-            resized = {
-                indices.index(k): cv2.resize(label, size, interpolation=cv2.INTER_NEAREST_EXACT)
-                for k, label in read_labels(plan, reader, source.size_of(indices[0])).items()
+            labels = {
+                indices.index(k): reader.read(path, source.size_of(indices[0])) for k, path in plan.labels.items()
             }
+            resized = {k: cv2.resize(ids, size, interpolation=cv2.INTER_NEAREST_EXACT) for k, ids in labels.items()}
             name, split = f"{v:03d}-labeled-{indices[0]:06d}", splits.get(id(plan), "train")
             is_apart = config.labels_apart and id(plan) not in splits
             clip = write_clip(folder / APART if is_apart else folder, split, name, images, np.array(times), resized)

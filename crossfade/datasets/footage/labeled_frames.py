@@ -13,7 +13,8 @@ from crossfade.data.manifest import Manifest
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import shrink, write_clip
-from crossfade.datasets.footage.labels import match_footage, read_table
+from crossfade.datasets.footage.labels import match_footage
+from crossfade.labels.classes.id_table import read_table
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.subset import describe_folders, describe_subset, sample_source
 

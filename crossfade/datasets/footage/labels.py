@@ -21,30 +21,10 @@ from crossfade.labels.assignment.match import match_at
 from crossfade.labels.assignment.rounds import with_other_exports
 from crossfade.labels.batches import in_batch
 from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES
-from crossfade.labels.classes.id_table import IdTable, read_table
+from crossfade.labels.classes.id_table import read_table
 from crossfade.labels.files.kinds import label_pictures
-from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Batch, Label, Matches, counted, label_count, left_out, short
 from crossfade.media.video.reader import FolderFrames, FrameSource
-
-__all__ = [
-    "MAX_CLIP_FACTOR",
-    "MIN_CLIP_FRAMES",
-    "IdTable",
-    "LabeledClip",
-    "by_video",
-    "check_apart",
-    "check_classes",
-    "describe_near",
-    "find_labels",
-    "is_near",
-    "match_footage",
-    "merge_clips",
-    "plan_clips",
-    "read_clips",
-    "read_labels",
-    "read_table",
-]  # fmt: skip
 
 MAX_CLIP_FACTOR = 5
 """Maximum length of a clip around labeled frames, as a multiple of the usual length; such a clip is held in memory."""
@@ -259,14 +239,3 @@ def _collect_frames(
         raise UserError(f"{plan.labels[absent[0]]} labels frame {absent[0]}, which its video does not have: rename it")
     existing = [k for k in plan.indices if k in held]
     return plan, existing, [held[k][0] for k in existing], [held[k][1] for k in existing]
-
-
-def read_labels(plan: LabeledClip, table: LabelReader | IdTable, size: tuple[int, int]) -> dict[int, np.ndarray]:
-    """Read the labels of a clip whose frames have `size` (H, W): {index: (H, W) uint8 ids of `table.labels`}.
-
-    `table` is the reader of all labels or, for labels that store ids, their mapping. Raises as `LabelReader.read` does.
-    """
-    reader = table if isinstance(table, LabelReader) else LabelReader([*map(Label, plan.labels.values())], table)
-    if reader is not table and reader.is_named:  # their ids would differ from clip to clip
-        raise UserError("the label images store colors, which only a LabelReader of all labels can convert: pass one")
-    return {k: reader.read(path, size) for k, path in plan.labels.items()}

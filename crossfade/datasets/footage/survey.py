@@ -18,6 +18,11 @@ THUMBNAIL = (64, 36)
 MIN_CUT_CHANGE = 15.0
 """Smallest mean change of a thumbnail, in gray levels, that counts as a cut."""
 
+CUT_FACTOR = 2.5
+"""A cut also changes a frame this many times as much as is usual around it. A false one loses a clip; a missed one
+leads to optical flow between unrelated images."""
+MIN_MOTION = 1.0
+"""The `Survey.motion` below which a part of a video is left out as static, such as a parked car's."""
 STILL_CLIPS = 3
 """The clips of a shot in which nothing moves; it is a scene to learn from, but more of it would add little."""
 
@@ -94,7 +99,7 @@ def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[St
     A photo is a clip of one frame. So is each picture of a folder's shortest shots, which are often its rarest scenes.
     """
     # With the median, one repeated frame does not end a clip.
-    moving = _running_median(survey.motion, round(config.rate) | 1) >= config.still
+    moving = _running_median(survey.motion, round(config.rate) | 1) >= MIN_MOTION
     length, found = config.clip_frames, []
 
     def clips_of(frames: np.ndarray) -> list[int]:
@@ -113,7 +118,7 @@ def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[St
 def shot_starts(survey: Survey, config: FootageConfig) -> np.ndarray:
     """Return an (n,) bool mask of the frames that begin a shot: after a sudden change, or a gap of over two frames."""
     around = _running_median(survey.change, 2 * round(config.rate) | 1)
-    sudden = survey.change > np.maximum(MIN_CUT_CHANGE, config.cut * around)
+    sudden = survey.change > np.maximum(MIN_CUT_CHANGE, CUT_FACTOR * around)
     steps = np.diff(survey.times, prepend=survey.times[:1])
     usual = max(1.0 / config.rate, float(np.median(steps[1:])) if len(steps) > 1 else 0.0)
     gap = steps > 2.0 * usual + 1e-6

@@ -11,11 +11,12 @@ from pathlib import Path
 from typing import Any, Literal
 
 import cv2
-from pydantic import BaseModel, ConfigDict, Field, PositiveInt
+from pydantic import Field, PositiveInt
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import png_bytes, write_zip
 from crossfade.core.progress import ProgressBar
+from crossfade.core.validation import Section
 from crossfade.core.versions import RENDERER
 from crossfade.core.workers import in_processes
 from crossfade.data.manifest import Frame, Manifest, Video
@@ -30,15 +31,14 @@ PNG_LEVEL = 3
 THREAD_VARIABLES = ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS")
 
 
-class SplitConfig(BaseModel):
+class SplitConfig(Section):
     """Size of a split: the number of `videos`, each with a scene of its own, and of `frames` in each video."""
 
-    model_config = ConfigDict(extra="forbid", frozen=True)
     videos: int = Field(ge=1)
     frames: int = Field(ge=1)
 
 
-class StreetConfig(BaseModel):
+class StreetConfig(Section):
     """Configuration of a rendered data set.
 
     Attributes:
@@ -54,7 +54,6 @@ class StreetConfig(BaseModel):
         spans: distances in frames; optical flow is stored for (i, i − span) and (i − span, i).
     """
 
-    model_config = ConfigDict(extra="forbid", frozen=True)
     kind: Literal["street"] = "street"
     look: Literal["plain", "camera", "night", "varied"]
     one_town: bool = False

@@ -14,8 +14,8 @@ from crossfade.labels.exports.annotations import ROBOFLOW_ENDING
 from crossfade.labels.exports.tree import PictureFile
 from crossfade.labels.files.paths import Picture, describe, list_pictures, match
 from crossfade.media.folders import files_with_suffix
+from crossfade.media.images import IMAGE_SUFFIXES
 from crossfade.media.pictures.content import is_jpeg
-from crossfade.media.video.folder import IMAGE_SUFFIXES
 
 _IS_FOLDER_OF_PICTURES = re.compile("(?:jpeg)?images?|imgs?", re.IGNORECASE).fullmatch
 

@@ -12,12 +12,12 @@ from pathlib import Path
 from typing import Annotated, Any, Self
 
 import numpy as np
-from pydantic import BaseModel, ConfigDict, Field, field_validator, model_validator
+from pydantic import Field, field_validator, model_validator
 
 from crossfade.core.errors import UserError, unknown_name
 from crossfade.core.files import expanded, read_json
 from crossfade.core.text import read_text
-from crossfade.core.validation import validated
+from crossfade.core.validation import Section, validated
 from crossfade.core.yaml_files import parse
 from crossfade.data.label_space import (
     IGNORE,
@@ -51,7 +51,7 @@ HEX_COLOR = re.compile("#?[0-9a-f]{6}")
 Id = Annotated[int, Field(ge=0, le=255)]
 
 
-class OwnClass(BaseModel):
+class OwnClass(Section):
     """One user-defined class.
 
     Attributes:
@@ -63,8 +63,6 @@ class OwnClass(BaseModel):
         description: a few words on how it looks, which a teacher reads in place of its name.
         words: all that a teacher reads, in place of name, description and synonyms; empty: only answers teach it.
     """
-
-    model_config = ConfigDict(extra="forbid", frozen=True)
 
     name: str = Field(min_length=1)
     id: Id | tuple[Id, ...] | None = None
@@ -81,15 +79,13 @@ class OwnClass(BaseModel):
         return self.description or self.name, *(name for name in self.also if not HEX_COLOR.fullmatch(name))
 
 
-class ClassList(BaseModel):
+class ClassList(Section):
     """The ordered classes of a user-defined label space.
 
     Attributes:
         classes: each as `OwnClass`, or its name alone.
         ignored: ids of label images, and class names of other data sets, that are mapped to the ignore index.
     """
-
-    model_config = ConfigDict(extra="forbid", frozen=True)
 
     classes: tuple[OwnClass, ...] = Field(min_length=1)
     ignored: tuple[Id | str, ...] = ()

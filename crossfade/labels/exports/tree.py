@@ -17,7 +17,7 @@ from yaml import YAMLError
 from crossfade.core.errors import UserError, first_line
 from crossfade.core.files import DAMAGED_ZIP
 from crossfade.core.text import decoded
-from crossfade.media.folders import files_with_suffix, is_hidden
+from crossfade.media.folders import files_below, files_with_suffix, is_hidden
 
 PICTURES = (".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".webp")
 SAMPLED_FILES = 20
@@ -57,7 +57,7 @@ class Tree:
                 self._members |= _members(file, f"{file.name}/")
             names = list(self._members)
         elif path.is_dir():
-            names = list(_walk(path))
+            names = list(files_below(path))
         elif path.suffix.lower() == ".zip":
             self._members = _members(path, "")
             names = list(self._members)
@@ -187,15 +187,3 @@ def _members(path: Path, prefix: str) -> dict[str, tuple[zipfile.ZipFile, str]]:
         raise UserError(f"{path} is not a complete zip archive: download it again") from error
     files = (name for name in archive.namelist() if not name.endswith("/"))
     return {prefix + name: (archive, name) for name in files if not any(map(is_hidden, PurePosixPath(name).parts))}
-
-
-def _walk(root: Path) -> Iterator[str]:
-    """Yield the files below a folder. A folder that several links lead to is visited once."""
-    seen: set[str] = set()
-    for folder, inner, files in os.walk(root, followlinks=True):
-        real = os.path.realpath(folder)
-        inner[:] = [] if real in seen else sorted(name for name in inner if not is_hidden(name))
-        if real not in seen:
-            seen.add(real)
-            prefix = "".join(f"{part}/" for part in Path(folder).relative_to(root).parts)
-            yield from (prefix + name for name in files if not is_hidden(name))

@@ -8,9 +8,9 @@ from crossfade.labels.exports import read_annotations
 from crossfade.labels.files.arrays import sort_arrays
 from crossfade.labels.files.passes import Passes, find_passes
 from crossfade.labels.files.paths import Picture, describe, is_named_by_chance, list_pictures, sort_out
+from crossfade.media.images import IMAGE_SUFFIXES
 from crossfade.media.pictures.array_formats import ARRAY_SUFFIXES, is_array
 from crossfade.media.pictures.content import contents_of, is_jpeg, views_among
-from crossfade.media.video.folder import IMAGE_SUFFIXES
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,6 @@ Pictures of the same frame are, for example, "train/images/a.jpg" and "train/mas
 "a.jpg" and "a.png", and "leftImg8bit/val/a_leftImg8bit.png" and "gtFine/val/a_gtFine_labelIds.png".
 """
 
-import os
 import re
 import unicodedata
 from collections import defaultdict
@@ -15,7 +14,7 @@ from functools import cache
 from pathlib import Path, PurePosixPath
 
 from crossfade.core.errors import UserError
-from crossfade.media.folders import is_hidden, real_path
+from crossfade.media.folders import files_below
 from crossfade.media.pictures.names import LABEL, OTHER, WORD, with_short_passes
 
 _SPLIT = re.compile(rf"(train|val|test)(?:ing|id|idation)?(?:20\d\d)?(?:[_\-. ]*({WORD}))?", re.IGNORECASE)
@@ -94,14 +93,8 @@ def _parse_folders(above: str) -> tuple[str | None, str, str]:
 
 def list_pictures(root: Path, suffixes: Iterable[str]) -> list[str]:
     """List the relative paths of the files below a folder that end in one of `suffixes`, without hidden ones."""
-    found, endings, read = [], tuple(suffixes), set()
-    for folder, folders, files in os.walk(root, followlinks=True):
-        place = real_path(Path(folder))
-        folders[:] = [] if place in read else [name for name in folders if not is_hidden(name)]
-        files = [] if place in read else files  # a link may lead to a folder above it
-        read.add(place)
-        inside = PurePosixPath(Path(folder).relative_to(root).as_posix())
-        found += [str(inside / name) for name in files if name.lower().endswith(endings) and not is_hidden(name)]
+    endings = tuple(suffixes)
+    found = (path for path in files_below(root) if path.lower().endswith(endings))
     return sorted(found, key=lambda path: path.rpartition("/"))
 
 

@@ -3,9 +3,10 @@
 from pathlib import Path
 from typing import Annotated
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, PositiveInt, model_validator
+from pydantic import BeforeValidator, Field, PositiveInt, model_validator
 
 from crossfade.core.errors import UserError, unknown_name
+from crossfade.core.validation import Section
 from crossfade.media.optical_flow.formats import READERS
 from crossfade.media.optical_flow.warp import ABSOLUTE_TOLERANCE, RELATIVE_TOLERANCE
 
@@ -26,7 +27,7 @@ Folders = Annotated[
 """One folder or several."""
 
 
-class OpticalFlowConfig(BaseModel):
+class OpticalFlowConfig(Section):
     """How the optical flow of a data set is obtained.
 
     Attributes:
@@ -47,8 +48,6 @@ class OpticalFlowConfig(BaseModel):
         size: [H, W] at which it is estimated and stored if the frames have more pixels; None: at their own size. The
             pair's `size`, at which trainings read it, saves most of the time and the disk.
     """
-
-    model_config = ConfigDict(extra="forbid", frozen=True)
 
     estimator: str = "dis"
     preset: str | None = None

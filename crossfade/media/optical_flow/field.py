@@ -51,7 +51,3 @@ class OpticalFlow:
     def to(self, device: torch.device | str) -> "OpticalFlow":
         """Return the optical flow on another device."""
         return OpticalFlow(moved(self.flow, device), moved(self.valid, device))
-
-    def pin_memory(self) -> "OpticalFlow":
-        """Return the optical flow in pinned memory."""
-        return OpticalFlow(self.flow.pin_memory(), self.valid.pin_memory())

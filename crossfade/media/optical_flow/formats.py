@@ -56,7 +56,7 @@ def read_flo(path: Path) -> tuple[NDArray[np.float32], NDArray[np.bool_]]:
     """Read Middlebury's .flo (Baker et al., IJCV 2011): magic number 202021.25, width, height, then u, v interleaved.
 
     Where the optical flow is unknown, it is zero. A UserError is raised if the file is missing, truncated, or not a
-    .flo file.
+    .flo file. OpenCV's reader is not used, because a damaged header crashes the process.
     """
     if not path.is_file():
         raise UserError(f"{path} is missing: restore it")

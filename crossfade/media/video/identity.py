@@ -9,7 +9,8 @@ from pathlib import Path
 from crossfade.core.errors import UserError
 from crossfade.core.spacing import evenly_spaced
 from crossfade.media.folders import files_with_suffix, is_hidden, real_path
-from crossfade.media.video.folder import IMAGE_SUFFIXES, photo_folder
+from crossfade.media.images import IMAGE_SUFFIXES
+from crossfade.media.video.folder import photo_folder
 from crossfade.media.video.tracks import BAG_SUFFIXES, split_track, with_track
 
 SAMPLES, SAMPLE_BYTES = 16, 16384

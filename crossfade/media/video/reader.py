@@ -21,7 +21,15 @@ from av.video.stream import VideoStream
 from crossfade.core.errors import UserError
 from crossfade.core.spacing import evenly_spaced
 from crossfade.media.folders import files_with_suffix
-from crossfade.media.images import HEIC_SUFFIXES, image_range, image_size, is_photo, read_image, time_taken
+from crossfade.media.images import (
+    HEIC_SUFFIXES,
+    IMAGE_SUFFIXES,
+    image_range,
+    image_size,
+    is_photo,
+    read_image,
+    time_taken,
+)
 from crossfade.media.video.addresses import is_address, shown
 from crossfade.media.video.conversion import RgbConverter, gray_bits, orientation, upright_size
 from crossfade.media.video.decoding import (
@@ -34,7 +42,7 @@ from crossfade.media.video.decoding import (
     seconds_before,
     stated_rate,
 )
-from crossfade.media.video.folder import IMAGE_SUFFIXES, frame_files
+from crossfade.media.video.folder import frame_files
 from crossfade.media.video.sizes import usual_size
 from crossfade.media.video.source import DEFAULT_FRAME_RATE, FrameSource, TimedFrames
 from crossfade.media.video.tracks import bag_kind, bags_in, is_bag_folder, split_track
@@ -62,13 +70,10 @@ class FolderFrames(FrameSource):
 
     Other pictures of the same frames, such as masks, are left out, and so are single files that are damaged or of
     another size. `chosen` names the frames instead, as files of the folder in order. `files` are those that are read.
-    With `resize`, a collection of photos of many sizes is read at the most frequent one. With `own_sizes`, no photo is
-    resized, or left out because of its size.
+    With `own_sizes`, no photo is left out because of its size.
     """
 
-    def __init__(
-        self, folder: Path, chosen: Sequence[Path] = (), resize: bool = False, own_sizes: bool = False
-    ) -> None:
+    def __init__(self, folder: Path, chosen: Sequence[Path] = (), own_sizes: bool = False) -> None:
         super().__init__()
         files, others = (list(chosen), []) if chosen else frame_files(folder)
         if not files:
@@ -87,9 +92,7 @@ class FolderFrames(FrameSource):
         self.size = Counter(sizes.values()).most_common(1)[0][0]
         odd = [file for file, size in sizes.items() if size != self.size]
         self._sizes = sizes if own_sizes else {}
-        if own_sizes or (resize and len(odd) > MAX_ODD_SIZE_SHARE * len(files)):
-            if not own_sizes:
-                self.notes.append(f"resized {len(odd)} pictures to {self.size[1]}x{self.size[0]}, first {odd[0]}")
+        if own_sizes:
             sizes, odd = dict.fromkeys(sizes, self.size), []
         if len(odd) > MAX_ODD_SIZE_SHARE * len(files):
             height, width = sizes[odd[0]]
@@ -233,9 +236,7 @@ class FileFrames(TimedFrames[VideoFrame]):
         frames = list(stream.index_entries)
         if max((frame.pos + frame.size for frame in frames), default=0) > self._file.stat().st_size:
             self._report_damage(f"{self._path} is truncated")
-        elif stream.codec_context.name != "rawvideo" and self._has_unwritten(
-            [frames[k] for k in evenly_spaced(len(frames), PROBED_FRAMES)]
-        ):
+        elif stream.codec_context.name != "rawvideo" and self._has_unwritten(frames):
             self._report_damage(f"some frames of {self._path} were never written")
         return sum(not frame.is_discard for frame in frames)
 
@@ -266,14 +267,13 @@ class FileFrames(TimedFrames[VideoFrame]):
             self._note(f"{lasts}: copy it again if its end is missing")
 
 
-def open_frames(path: Path, partly: bool = False, resize: bool = False, own_sizes: bool = False) -> FrameSource:
+def open_frames(path: Path, partly: bool = False, own_sizes: bool = False) -> FrameSource:
     """Open a video file, a photo, a folder of images or a ROS bag.
 
     Args:
         path: the file or folder, which may be followed by a track, as in "drive.bag#/front/image_raw" or "a.mp4#1".
         partly: read a damaged video as far as it goes, and leave it to the caller to show `notes`. Otherwise damage is
             an error, and the notes are logged as warnings.
-        resize: read a folder whose images have many sizes at the most frequent one.
         own_sizes: yield every frame at its own size, and not at `size`. `partly` does so for a folder.
 
     Raises:
@@ -300,7 +300,7 @@ def open_frames(path: Path, partly: bool = False, resize: bool = False, own_size
         elif track is not None:
             raise UserError(f"{file} is a folder, and has no track or topic: leave out #{track}")
         else:
-            source = FolderFrames(path, resize=resize, own_sizes=own_sizes or (partly and not resize))
+            source = FolderFrames(path, own_sizes=own_sizes or partly)
     elif file.exists():
         raise UserError(f"{file} is neither a file nor a folder: save the video in a file first")
     elif is_address(address := str(path).replace(":/", "://", 1)):  # a Path drops the second slash

@@ -87,8 +87,9 @@ class FrameSource(ABC):
         """Yield (index, seconds, frame) of the wanted indices, counted from 0, in order, as far as they exist.
 
         Seconds are the file's time stamps; None for a folder of frames. Nothing is read after the last wanted frame.
-        Errors as in iteration.
+        A recording is read from its beginning, as seeking in compressed video is not exact. Errors as in iteration.
         """
+        wanted = {*wanted}
         frames = enumerate(islice(self.unread(), max([-1, *wanted]) + 1))
         return ((k, seconds, read()) for k, (seconds, read) in frames if k in wanted)
 
@@ -188,18 +189,6 @@ class TimedFrames(FrameSource, Generic[Stored]):
             if seconds >= due - self.rounding:
                 yield k, seconds, read()
                 due = (int((seconds + self.rounding) * rate) + 1) / rate
-
-    def picked(self, wanted: Collection[int]) -> Iterator[tuple[int, float | None, np.ndarray]]:
-        """See `FrameSource.picked`. Reads from the beginning, as seeking in compressed video is not exact."""
-        left = {k for k in wanted if k >= 0}
-        if not left:
-            return
-        for k, (frame, seconds) in enumerate(self._timed()):
-            if k in left:
-                yield k, seconds, self._image(frame)
-                left.discard(k)
-                if not left:
-                    return
 
     def name(self, index: int) -> str:
         """Return the frame's number."""
