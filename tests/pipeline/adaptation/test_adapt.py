@@ -1,11 +1,9 @@
 """`crossfade adapt` in its smallest form: results, reuse of finished work, budgets, and the user's own data."""
 
 import json
-import re
 import runpy
 import shutil
 import sys
-from dataclasses import replace
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -14,13 +12,11 @@ import numpy as np
 import pytest
 import torch
 from helpers.shallow import shorten_resnet
-from helpers.small_adaptation import finished_steps, make_small, small_experiment, write_pan
+from helpers.small_adaptation import finished_steps, make_small, part, write_pan
 
 import crossfade as cf
 from crossfade.cli.main import main
 from crossfade.core.errors import DownloadError, UserError
-from crossfade.core.files import read_json
-from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Manifest
 from crossfade.datasets import prepare_data_set
@@ -30,24 +26,20 @@ from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.weight_files import module_hash
-from crossfade.pipeline import train
-from crossfade.pipeline.adaptation import adapt, steps
+from crossfade.pipeline.adaptation import deliver
 from crossfade.pipeline.adaptation.compare import judge
-from crossfade.pipeline.adaptation.config import AdaptConfig
+from crossfade.pipeline.adaptation.footage import moment_of
 from crossfade.pipeline.adaptation.page import write_before_after
 from crossfade.pipeline.adaptation.report import Findings, Report
-from crossfade.pipeline.adaptation.settings import Given, resolve
-from crossfade.pipeline.adaptation.start import Start
 from crossfade.pipeline.adaptation.verdict import Verdict
-from crossfade.pipeline.config.schema import check_params
-from crossfade.pipeline.train import train_recipe
+from crossfade.pipeline.config.schema import read_params
+from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.workspace import Workspace
-from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.answers.file import ANSWERS, Answer, read_answers, write_answers
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.teach import load_fitted
-from crossfade.training.config import Runtime
+from crossfade.training.trainer import Trainer
 
 pytestmark = pytest.mark.slow
 
@@ -64,10 +56,10 @@ def place(tmp_path_factory):
     write_pan(folder / "drive.mp4", 36)
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder)
-        make_small(patch)
+        make_small(patch, whole=True)
         for name in {*EXTRAS, *(name for name in sys.modules if name.partition(".")[0] in EXTRAS)}:
             patch.setitem(sys.modules, name, None)
-        assert main([*ADAPT, "--force"]) == 0
+        assert main([*ADAPT, "--force", "--source", "rendered-streets"]) == 0
     return folder
 
 
@@ -98,7 +90,7 @@ def weights(folder):
 
 
 def test_adapt_writes_a_model_and_resumes(out, capsys):
-    assert set(times(out)) == {"footage", "source", "teacher", "labels", "student"}
+    assert set(times(out)) == {"footage", "source", "teacher", "labels", "adapted"}
     assert repeated(out) == set()
     assert "crossfade predict VIDEO --model adapted" in capsys.readouterr().out
     page = (out / "index.html").read_text()
@@ -134,56 +126,64 @@ def test_the_rendered_source_is_not_called_the_users_labels(out):
 
 
 def test_promote_compares_two_models_as_adapt_does(out):
-    config = AdaptConfig.of_recipe([ADAPT[1]])
-    context = TeacherContext(config.label_space, Path(), out / ".work/cache", torch.device("cpu"))
+    pair = indexed_pair(Workspace(out), read_params(out / "params.yaml"), "own")
+    teacher = load_fitted(
+        part(out, "teacher"), TeacherContext(pair.label_space, out, part(out, "cache"), torch.device("cpu"))
+    )
     before, after = (load_model(out / "models" / which) for which in ("source", "adapted"))
-    footage, teacher = Manifest.load(out / ".work/footage"), load_fitted(out / ".work/teacher", context)
-    held_out, target = (Domain(footage, None, config.label_space, after.size, (split,)) for split in ("val", "train"))
-    pixels = read_json(out / ".work/pairs/own/source.json")["class_pixels"]
-    verdict = judge(before, after, teacher, held_out, source_pixels=[*pixels.values()], target=target)
+    verdict = judge(before, after, teacher, pair.evaluation, source_pixels=pair.class_pixels, target=pair.target)
     assert verdict == Report.read(out).verdict
     assert verdict.reasons[0].startswith("agreement with the teacher on held-out frames goes from")
 
 
-def test_the_command_gives_the_weights_of_the_experiment(out, place):
-    params = check_params(small_experiment("footage"), {"footage": {"videos": [str(place / "drive.mp4")]}})
-    folder = train_recipe(Workspace("project"), params, "street_footage", "dinov2_stcl", 0, Runtime(device="cpu"))
-    assert weights(folder) == weights(out) != module_hash(cf.load_model("street-lite0").network)
+def test_without_the_extras_all_stages_have_run(out):
+    assert weights(part(out, "adapted")) == weights(out) != module_hash(cf.load_model("street-lite0").network)
+    assert (out / "artifacts/reports/own/index.html").is_file()
+    assert not any((out / name).exists() for name in ("dvc.lock", "mlflow.db"))
 
 
-def test_steps_make_the_result_independent_of_the_clock(out, monkeypatch):
-    monkeypatch.setattr(steps.Work, "steps_within", lambda *_: pytest.fail("the training was timed"))
+def test_an_edited_plan_is_kept_beside_the_new_one(out, caplog):
+    planned = (out / "params.yaml").read_text()
+    repeated(out, "--steps", "3")
+    assert not (out / "params.yaml.bak").exists()
+    (out / "params.yaml").write_text(mine := planned.replace("seeds: [0]", "seeds: [0, 1]"))
+    repeated(out, "--steps", "4")
+    assert [(out / name).read_text() for name in ("params.yaml", "params.yaml.bak")] == [planned, mine]
+    assert "is planned anew" in caplog.text
+
+
+def test_rendered_streets_join_only_if_they_are_named(out, capsys):
+    assert main([*ADAPT[:2], "--out", "bare", *ADAPT[4:]]) == 0
+    params = read_params(Path("bare/params.yaml"))
+    assert (params.pairs["own"].source, params.teachers["dinov2"].towns) == ("none", 0)
+    assert "--source rendered-streets mixes" in capsys.readouterr().out
+
+
+def test_steps_take_the_place_of_minutes(out):
     four = weights(out)
-    assert repeated(out, "--steps", "3", "--minutes", "0.0001") == {"student"}
+    assert repeated(out, "--steps", "3", "--minutes", "0.0001") == {"adapted"}
     assert load_model(out).checkpoint["which"] == "step 3"
-    assert repeated(out, "--steps", "4") == {"student"}
+    assert repeated(out, "--steps", "4") == {"adapted"}
     assert weights(out) == four
 
 
 def test_a_teacher_that_is_fitted_again_reads_no_frame_again(out):
-    features = {path: path.stat().st_mtime_ns for path in out.glob(".work/cache/features/*")}
+    features = {path: path.stat().st_mtime_ns for path in part(out, "cache").glob("features/*")}
     assert len(features) == 3 + 4 + 3  # of the source, the target, and the held-out clip
-    shutil.rmtree(out / ".work/teacher")
+    shutil.rmtree(part(out, "teacher"))
     assert repeated(out) == {"teacher"}
-    assert {path: path.stat().st_mtime_ns for path in out.glob(".work/cache/features/*")} == features
-
-
-def test_optical_flow_is_estimated_only_in_clips_with_pseudo_labels(out):
-    clips = Manifest.load(out / ".work/footage").split("train")
-    labeled = {int(file.stem) // 4 for file in out.glob(".work/labels/*.png")}  # a clip has four frames
-    assert 0 < len(labeled) < len(clips)
-    assert {file.stem for file in out.glob(".work/optical_flow/footage/*/*")} == {clips[k].name for k in labeled}
+    assert {path: path.stat().st_mtime_ns for path in part(out, "cache").glob("features/*")} == features
 
 
 def test_the_verdict_sees_no_frame_that_was_trained_on(out, monkeypatch):
-    seen, compare = {}, adapt.compare
+    seen, compare = {}, deliver.compare
 
-    def compared(before, after, fitted, videos, work, *more):
-        domains = {"target": work.pair.target, "held_out": work.pair.evaluation}
+    def compared(before, after, fitted, project, *more):
+        domains = {"target": project.pair.target, "held_out": project.pair.evaluation}
         seen.update({name: {video.name for video in domain.videos} for name, domain in domains.items()})
-        return compare(before, after, fitted, videos, work, *more)
+        return compare(before, after, fitted, project, *more)
 
-    monkeypatch.setattr(adapt, "compare", compared)
+    monkeypatch.setattr(deliver, "compare", compared)
     assert main(ADAPT) == 0
     assert seen["held_out"]
     assert seen["held_out"].isdisjoint(seen["target"])
@@ -191,20 +191,10 @@ def test_the_verdict_sees_no_frame_that_was_trained_on(out, monkeypatch):
 
 def test_clips_of_every_video_are_held_out(out, place):
     shutil.copy(place / "drive.mp4", "second.mp4")
-    config = AdaptConfig.of_recipe([str(place / "drive.mp4"), "second.mp4"])
-    config = replace(config, source=None, footage=config.footage.model_copy(update={"validation": 0.2}))
-    clips = prepare_data_set(config.footage, Path("footage"))
+    planned = read_params(out / "params.yaml").data_sets["footage"]
+    footage = planned.model_copy(update={"videos": (str(place / "drive.mp4"), "second.mp4"), "validation": 0.2})
+    clips = prepare_data_set(footage, Path("footage"))
     assert [video.name for video in clips.split("val")] == ["000-000028", "000-000032", "001-000028", "001-000032"]
-
-
-def test_earlier_programs_find_the_verdict_under_earlier_recipes(out, place):
-    result = adapt.adapt_footage([str(place / "drive.mp4")], Path("adapted"), 3.0, 0, Runtime(device="cpu"))
-    assert list(result.verdicts) == [result.recipe] == ["dinov2_stcl"]
-    for recipe in ("self_training", "second_round"):
-        assert recipe in result.verdicts
-        with pytest.warns(DeprecationWarning, match=r"read verdicts\[result.recipe\]"):
-            assert result.verdicts[recipe] is result.verdicts.get(recipe) is result.verdicts["dinov2_stcl"]
-    assert result.verdicts.get("third_round") is None
 
 
 def test_the_source_model_is_kept_unless_an_adapted_one_is_better(out, monkeypatch, capsys):
@@ -218,24 +208,23 @@ def test_the_source_model_is_kept_unless_an_adapted_one_is_better(out, monkeypat
     assert (module_hash(kept.network), kept.size, kept.steady) == (module_hash(start.network), (36, 48), False)
 
 
-def test_training_takes_at_most_the_given_minutes(out, place, capsys, caplog):
+def test_the_minutes_scale_the_steps(out, place, capsys):
     """By way of examples/adapt_footage.py."""
     runpy.run_path(str(ROOT / "examples/adapt_footage.py"))["main"]("adapted", "0.0001", str(place / "drive.mp4"))
     assert "mean confidence on" in capsys.readouterr().out
-    assert "1 training steps fit into 0.0001 min, and fewer than 20 hardly change the model: allow" in caplog.text
-    assert json.loads((out / ".work/student/run.json").read_text())["parameters"]["training"]["steps"] == 1
+    assert json.loads((part(out, "adapted").joinpath("run.json")).read_text())["parameters"]["training"]["steps"] == 1
 
 
 def test_labeled_frames_reach_teacher_and_student(out, monkeypatch):
     Path("labels").mkdir()
     cv2.imwrite("labels/drive_5.png", np.full((72, 96), 13, np.uint8))
-    built, student = [], train.method_and_domains
-    monkeypatch.setattr(train, "method_and_domains", lambda *given: built.append(student(*given)) or built[-1])
-    assert repeated(out, "--labels", "labels", "--steps", "2") == {"footage", "teacher", "labels", "student"}
-    few = built[-1][1].source.target
+    domains, fit = [], Trainer.fit
+    monkeypatch.setattr(Trainer, "fit", lambda *given: domains.append(given[2]) or fit(*given))
+    assert repeated(out, "--labels", "labels", "--steps", "2") == {"footage", "teacher", "labels", "adapted"}
+    few = domains[-1].source.target
     ((video, k),) = [(video, k) for video in few.videos for k, frame in enumerate(video.frames) if frame.label]
     assert (few.label_of(video, k) == 13).all()
-    assert "with the labels of a few frames" in (out / ".work/teacher/README.md").read_text()
+    assert "with the labels of a few frames" in (part(out, "teacher").joinpath("README.md")).read_text()
 
 
 def test_a_source_of_ones_own_teaches_classes_that_no_street_has(out):
@@ -250,49 +239,30 @@ def test_a_source_of_ones_own_teaches_classes_that_no_street_has(out):
         cf.adapt(module, "drive.mp4", out="melt", **about | {"classes": ["c1", "c2"]})
     adapted = cf.adapt(module, "drive.mp4", out="melt", source="sim", steps=2, force=True, device="cpu", **about)
     assert not torch.equal(adapted.model.weight, module.weight)
-    assert load_model(Path("melt/.work/teacher")).classes == ("slag", "melt")
-    assert not Path("melt/.work/cache/streets").exists()
+    assert load_model(part("melt", "teacher")).classes == ("slag", "melt")
+    assert not part("melt", "cache").joinpath("streets").exists()
     about["mean"] = [0.1] * 3  # the same weights with other colors are another model
     again = cf.adapt(module, "drive.mp4", out="melt", source="sim", steps=2, force=True, device="cpu", **about)
     assert not torch.equal(again.model.weight, adapted.model.weight)
 
 
 def test_answers_teach_without_new_features_and_are_marked_when_the_model_is_written(out, monkeypatch, caplog):
-    moment = Predictions.load(out / PREDICTIONS).moments[0]
+    moment = moment_of((Manifest.load(part(out, "footage")).split("val")[0], 0), [Path(ADAPT[1])])
     point = {"video": moment.video, "frame": 0, "seconds": moment.seconds, "x": 0.5, "y": 0.5}
     write_answers(out / ANSWERS, [Answer(**point, label=label) for label in ("sky", None, "no such class")])
-    features, weights = set(out.glob(".work/cache/features/*")), module_hash(load_model(out / ".work/teacher").network)
+    features, weights = (
+        set(part(out, "cache").glob("features/*")),
+        module_hash(load_model(part(out, "teacher")).network),
+    )
     with monkeypatch.context() as patch:
-        patch.setattr(steps.Work, "train", Mock(side_effect=UserError("interrupted")))
+        patch.setattr(Trainer, "fit", Mock(side_effect=UserError("interrupted")))
         assert main(ADAPT) != 0
     assert not any(answer.taught for answer in read_answers(out / ANSWERS))
-    assert repeated(out) == {"student"}
+    assert repeated(out) == {"adapted"}
     assert [answer.taught for answer in read_answers(out / ANSWERS)] == [True, False, False]
-    assert module_hash(load_model(out / ".work/teacher").network) != weights
-    assert set(out.glob(".work/cache/features/*")) == features
+    assert module_hash(load_model(part(out, "teacher")).network) != weights
+    assert set(part(out, "cache").glob("features/*")) == features
     assert "1 answers are not used" in caplog.text
-
-
-def test_only_the_steps_that_have_work_to_do_are_announced(out, caplog):
-    assert repeated(out, "--steps", "3") == {"student"}
-    assert re.findall(r"step (\d) of 5", caplog.text) == ["4", "5"]
-
-
-def test_the_forecast_counts_the_given_steps(out, monkeypatch):
-    monkeypatch.setattr(adapt.Forecast, "of", forecast := Mock(side_effect=UserError("enough")))
-    assert main([*ADAPT, "--steps", "2"]) == 2
-    assert forecast.call_args.args[0].config.training.steps == 2
-
-
-def test_every_step_is_announced_with_less_time_left(out, caplog):
-    for step in ("source", "teacher", "labels", "student"):
-        shutil.rmtree(out / ".work" / step)
-    repeated(out)
-    found = re.findall(r"step (\d) of 5: .* \(about (\d+):(\d\d) left", caplog.text)
-    assert [step for step, *_ in found] == list("12345")
-    left = [60 * int(minutes) + int(seconds) for _, minutes, seconds in found]
-    assert left == sorted(left, reverse=True)
-    assert left[0] > left[-1] > 0
 
 
 def test_a_stream_is_refused_without_its_password(out, capsys):
@@ -303,22 +273,18 @@ def test_a_stream_is_refused_without_its_password(out, capsys):
 
 
 def test_another_teacher_and_no_source(out):
-    assert repeated(out, "--teacher", "street-lite0", "--source", "none") == {"teacher", "labels", "student"}
+    assert repeated(out, "--teacher", "street-lite0", "--source", "none") == {"teacher", "labels", "adapted"}
     page = (out / "index.html").read_text()
     assert "street-lite0 has labeled 4 frames" in page
     assert "No source was mixed in" in page
 
 
-def test_without_a_download_the_source_model_labels_until_the_teacher_is_there(out, monkeypatch, caplog):
-    def refuse(*_):
-        raise DownloadError("there is no connection")
-
-    with monkeypatch.context() as patch:
-        patch.setattr(FoundationTeacher, "fit", refuse)
-        repeated(out, "--seed", "2")
-    assert "the source model labels in place of test_vit, because there is no connection" in caplog.text
-    assert "The source model itself has labeled 4 frames" in (out / "index.html").read_text()
-    assert repeated(out, "--seed", "2") == {"teacher", "labels", "student"}
+def test_a_failed_download_stops_the_adaptation_and_keeps_the_model(out, monkeypatch, capsys):
+    before = weights(out)
+    monkeypatch.setattr(FoundationTeacher, "fit", Mock(side_effect=DownloadError("there is no connection")))
+    assert main([*ADAPT, "--seed", "2"]) == 2
+    assert "there is no connection" in capsys.readouterr().err
+    assert weights(out) == before
 
 
 def test_the_source_model_gives_its_classes_and_its_size(out, monkeypatch):
@@ -327,10 +293,11 @@ def test_the_source_model_gives_its_classes_and_its_size(out, monkeypatch):
     shorten_resnet(monkeypatch, 1)
     network = VideoNetworkConfig(frame=FrameModelConfig(kind="deeplab_v2", pretrained=False), temporal="fusion")
     save_model(Path("mine"), build_video_network(network, 11), network, space, size)
-    config = resolve(Given(["drive.mp4"], Start.of("mine", {}, None, None), size))
-    assert (config.label_space, config.size, config.training.crop) == (space, size, (36, 48))
-    assert config.training.optimizer.frozen_stride == 4  # the experiment has 8, which this network does not have
     repeated(out, "--model", "mine", "--steps", "2")
+    params = read_params(out / "params.yaml")
+    pair, training = params.pairs["own"], params.training_of("adapted")
+    assert (pair.space, pair.size, training.crop) == (space, size, (36, 48))
+    assert training.optimizer.frozen_stride == 4  # the plan has 8, which this network does not have
     assert (load_model(out).classes, load_model(out).config.temporal.kind) == (space.classes, "fusion")
 
 
@@ -339,8 +306,8 @@ def test_footage_is_refused_before_a_town_is_rendered(out, tmp_path, capsys):
     with VideoWriter(tmp_path / "short.mp4", 12.0) as writer:
         for frame in frames[:4]:
             writer.add(frame)
-    assert main(["adapt", "short.mp4", "--out", "short", "--device", "cpu"]) == 2
-    assert not Path("short/.work/source").exists()
+    assert main(["adapt", "short.mp4", "--out", "short", "--source", "rendered-streets", "--device", "cpu"]) == 2
+    assert not part("short", "source").exists()
     assert "short.mp4 is too short: 6 frames without a cut are needed" in capsys.readouterr().err
 
 
@@ -356,6 +323,8 @@ def test_adapt_refuses_unusable_inputs(out, capsys):
         ("drive.mp4 --out new --teacher dinov2-bas", "if it is none of dinov2-small, dinov2-base, dinov2-large"),
         ("drive.mp4 --out new --source absent", "--source"),
         ("drive.mp4 --out new --labels absent", "--labels"),
+        ("drive.mp4 --out new --memory", "only a student on DINOv2 can have a memory"),
+        ("drive.mp4 --out new --classes reef fish --source rendered-streets", "fewer than half of the classes"),
     ):
         assert main(["adapt", *words.split()]) == 2
         message = capsys.readouterr().err.strip()

@@ -15,10 +15,8 @@ from crossfade.datasets import input_states
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import find_videos, listing, open_videos
 from crossfade.media.video.identity import content_id, find_video
-from crossfade.media.video.moments import read_clips
-from crossfade.media.video.tracks import name_of, split_track, with_track
+from crossfade.media.video.tracks import split_track, with_track
 from crossfade.pipeline.config import copies
-from crossfade.review.predictions import Predictions
 
 pytestmark = pytest.mark.slow
 
@@ -40,15 +38,6 @@ def place(tmp_path_factory):
         make_small(patch)
         assert main(["adapt", *VIDEOS, "--out", "adapted", "--steps", "1", "--workers", "0", "--force"]) == 0
         yield folder
-
-
-def test_a_review_shows_the_frames_of_the_right_camera(place):
-    clips = [*read_clips(Predictions.load(place / "adapted/predictions.npz").moments, 12.0)]
-    assert clips
-    for clip in clips:
-        assert np.array_equal(
-            clip.frames[clip.center], PANS[name_of(Path(clip.moment.video)).name.split("_")[1]][clip.index]
-        )
 
 
 def test_picked_frames_are_named_after_their_camera_and_find_it_again(place, capsys):

@@ -1,28 +1,24 @@
 """`--distill`: a small network learns the adapted model's masks, in a result and in a project."""
 
-import re
-import shutil
 from pathlib import Path
 
 import pytest
+import torch
 from helpers.quick_adaptation import make_quick, pan, write_video
-from helpers.small_adaptation import make_distilled_small
+from helpers.small_adaptation import part
 from helpers.toy_lines import draw_lines, write_source
 
 import crossfade as cf
 from crossfade.cli.main import main
 from crossfade.core.files import write_png
-from crossfade.datasets.given_labels import GivenLabels
 from crossfade.evaluation.report import read_results
 from crossfade.evaluation.report.speed_figure import speed_caption
 from crossfade.evaluation.tradeoff import Tradeoff
+from crossfade.models.factory import build_video_network
 from crossfade.models.weight_files import module_hash
-from crossfade.pipeline import compare, train
-from crossfade.pipeline.adaptation.arguments import record_arguments, with_recorded
-from crossfade.pipeline.adaptation.footage import video_number
+from crossfade.pipeline import compare, fit
 from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.evaluate import score
-from crossfade.pipeline.teach import are_learned
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.select import labeled_frames
@@ -38,7 +34,6 @@ NAMES, SMALL = ("--classes", "water", "reef", "fish", "--steps", "3"), "mine/mod
 def here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     make_quick(monkeypatch)
-    make_distilled_small(monkeypatch)
     for week in (1, 2):
         write_video(f"week{week}.mp4", pan(week, 24))
 
@@ -51,16 +46,23 @@ def weights(model):
     return module_hash(cf.load_model(model).network)
 
 
+def untrained():
+    """The small network as its training has started."""
+    params = read_params(Path("mine/params.yaml"))
+    torch.manual_seed(0)
+    return build_video_network(params.network_of("distilled").model, len(params.pairs["own"].space.classes))
+
+
 def test_a_finished_result_gets_a_small_model_which_follows_new_footage_until_it_is_dropped(capsys):
     adapt("week1.mp4", *NAMES)
-    trained = Path("mine/.work/student/run.json").read_bytes()
+    trained = part("mine", "adapted").joinpath("run.json").read_bytes()
     adapt("week1.mp4", "--distill")
-    assert Path("mine/.work/student/run.json").read_bytes() == trained
+    assert part("mine", "adapted").joinpath("run.json").read_bytes() == trained
     for said in (capsys.readouterr().out, Path("mine/index.html").read_text()):
         assert "The IoU between their masks" in said
     large, small, first = cf.load_model("mine"), cf.load_model(SMALL), weights(SMALL)
     assert (small.classes, small.colors.tolist(), small.network.memory) == (large.classes, large.colors.tolist(), None)
-    before, after = (cf.load_model(each).network.state_dict() for each in ("mine/.work/small", SMALL))
+    before, after = untrained().state_dict(), small.network.state_dict()
     moved = {(".encoder." in key, "running" in key) for key in before if not before[key].equal(after[key])}
     assert moved == {(True, False), (False, False), (False, True)}, "all but the encoder's statistics"
     assert main(["predict", "week2.mp4", "--model", SMALL, "--labels", "masks"]) == 0
@@ -70,35 +72,12 @@ def test_a_finished_result_gets_a_small_model_which_follows_new_footage_until_it
     assert not Path(SMALL).exists()
 
 
-@pytest.mark.parametrize("given", [NAMES, ("--source", "sim", "--steps", "2")], ids=["names", "source"])
-def test_a_trial_leaves_out_the_last_video_once_and_does_not_change_the_small_model(given, monkeypatch, capsys):
-    write_source(Path("sim"), (72, 96))
-    Path("sim/classes.txt").write_text("background\nwire\n")
-    videos, fit = [], Trainer.fit
-
-    def recorded(trainer, method, pair, *more):
-        if method.config.name == "etc":
-            videos.append({video_number(clip) for clip in pair.target.videos})
-        return fit(trainer, method, pair, *more)
-
-    monkeypatch.setattr(Trainer, "fit", recorded)
-    for _ in range(2):
-        adapt("week1.mp4", "week2.mp4", *given, "--distill")
-        for said in (capsys.readouterr().out, Path("mine/index.html").read_text()):
-            assert re.search(r"trained without week2\.mp4\. .* is: \w+ \d+% \(\d+%\)", said)
-    assert videos == [{0}, {0, 1}]
-    first = weights(SMALL)
-    shutil.rmtree("mine/.work/distilled")
-    adapt("week1.mp4", "week2.mp4", "--distill")
-    assert (videos[2:], weights(SMALL)) == ([{0, 1}], first)
-
-
 def test_a_project_from_the_result_trains_the_same_small_model_at_its_own_size(monkeypatch):
     adapt("week1.mp4", *NAMES, "--size", "96", "128", "--distill")
     assert cf.load_model(SMALL).size == (64, 96)
     assert main(["init", "project", "--from", "mine"]) == 0
     place, params = Workspace(Path("project")), read_params(Path("project/params.yaml"))
-    assert [name for name in params.networks if are_learned(params, "dinov2", name)] == ["student"]
+    assert [*params.networks] == ["student"]
     assert weights(train_recipe(place, params, "own", "distilled", 0, Runtime(device="cpu"))) == weights(SMALL)
     assert "The IoU between their masks" in score(place, params, "own", "distilled", 0, "cpu")
     monkeypatch.setattr(compare, "read_results", lambda pair, folder, **_: read_results(pair, folder, ["distilled"]))
@@ -119,34 +98,34 @@ def truth():
 
 
 @pytest.mark.usefixtures("truth")
-@pytest.mark.parametrize("student", [(), ("--student", "dinov2-detail")])
+@pytest.mark.parametrize("student", [(), ("--student", "dinov2-small")])
 def test_the_small_model_learns_from_the_source_and_a_labeled_frame_too(monkeypatch, student):
     write_source(Path("sim"), (72, 96))
     Path("sim/classes.txt").write_text("background\nwire\n")
-    trained, fit = [], train.train
-    monkeypatch.setattr(train, "train", lambda *arguments: trained.append(arguments[2:]) or fit(*arguments))
+    trained, train = [], Trainer.fit
+    monkeypatch.setattr(Trainer, "fit", lambda *arguments: trained.append(arguments[1:3]) or train(*arguments))
     adapt("photos", "--source", "sim", "--labels", "labels", "--steps", "2", "--distill", *student)
     method, domains = trained[-1]
     assert (method.config.name, method.source_needs.labels, method.config.shapes) == ("etc", True, 0)
     assert len(labeled_frames(domains.source.target)) == 1 < len(labeled_frames(domains.source.source))
-    assert weights(SMALL) != weights("mine/.work/small")
+    assert weights(SMALL) != module_hash(untrained())
 
 
 def test_without_a_source_a_labeled_frame_replaces_the_large_models_mask(truth, monkeypatch):
-    taught, overrule = [], train.overrule_labels
+    taught, overrule = [], fit.overrule_labels
 
     def recorded(*arguments):
         domain = overrule(*arguments)
         taught.extend(domain.at(truth.shape).label_of(*place) for place in labeled_frames(domain))
         return domain
 
-    monkeypatch.setattr(train, "overrule_labels", recorded)
+    monkeypatch.setattr(fit, "overrule_labels", recorded)
     whole = "--size", *map(str, truth.shape)  # a smaller one would lose the wires
     adapt("photos", "--classes", "background", "wire", "--labels", "labels", "--steps", "2", "--distill", *whole)
     assert len(taught) > 1
     assert sum((ids & truth).sum() / (ids | truth).sum() > 0.6 for ids in taught) == 1
     assert cf.load_model(SMALL).classes == cf.load_model("mine").classes
-    assert weights(SMALL) != weights("mine/.work/small")
+    assert weights(SMALL) != module_hash(untrained())
 
 
 def test_for_a_street_the_small_model_starts_from_the_bundled_one():
@@ -154,13 +133,6 @@ def test_for_a_street_the_small_model_starts_from_the_bundled_one():
     small = cf.load_model(SMALL)
     assert small.classes == cf.load_model("mine").classes
     assert small.description["trained_on"]["initial_weights"] == "model street-lite0"
-    assert weights(SMALL) != weights("mine/.work/small")
-
-
-def test_adding_it_keeps_the_options_of_a_result_that_was_made_from_videos_alone():
-    record_arguments(Path("mine"), "laptop", {"steps": 7}, GivenLabels())
-    assert with_recorded({"distill": True}, Path("mine")) == {"steps": 7, "distill": True}
-    assert with_recorded({}, Path("mine")) == {}
 
 
 def test_a_lost_class_and_one_that_was_not_compared_are_named():

@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 import yaml
-from helpers.small_adaptation import TEACHER, make_small
+from helpers.small_adaptation import TEACHER, make_small, part
 from helpers.toy_lines import CLASSES, draw_lines, write_pan, write_source
 
 import crossfade as cf
@@ -19,8 +19,8 @@ from crossfade.core.files import write_png
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline import label, train
 from crossfade.pipeline.adaptation import init_experiment, pick
+from crossfade.pipeline.adaptation.plan import make_plan
 from crossfade.pipeline.adaptation.report import Report
-from crossfade.pipeline.adaptation.settings import resolve
 from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import train_recipe
@@ -36,7 +36,7 @@ pytestmark = pytest.mark.slow
 
 SHAPE = (72, 96)
 ADAPT = ["adapt", "footage", "--source", "sim", "--device", "cpu", "--workers", "1", "--steps", "4"]
-ROUND = ["fine-tune own tuned_mean_teacher seed 0", "own dinov2_memory seed 0"]
+ROUND = ["fine-tune own adapted seed 0"]
 
 
 @pytest.fixture(autouse=True)
@@ -68,23 +68,23 @@ def paint(folder, k):
 
 def adapt(*more, out="result"):
     assert main([*ADAPT, "--out", out, *more]) == 0
-    return module_hash(cf.load_model(f"{out}/models/adapted").without_memory().network)
+    return module_hash(cf.load_model(f"{out}/models/adapted").network)
 
 
 def test_a_round_repeats_the_fine_tuning_alone_and_gives_the_model_of_a_new_folder(trained):
     models = [adapt()]
-    teacher = Path("result/.work/teacher/run.json").read_bytes()
+    teacher = part("result", "teacher").joinpath("run.json").read_bytes()
     for folder, k in (("first", 3), ("second", 20)):
         paint(folder, k)
         paint("both", k)
         trained.clear()
         models.append(adapt("--labels", folder))
         assert trained == ROUND
-    assert Path("result/.work/teacher/run.json").read_bytes() == teacher
+    assert part("result", "teacher").joinpath("run.json").read_bytes() == teacher
     assert len({*models}) == 3
     assert Report.read(Path("result")).kept == "adapted"
     assert read_run(Path("result"))["parameters"]["fine_tuning"] == {"steps": 2, "frames": 2}
-    shutil.rmtree("result/.work/student_without_labels")
+    shutil.rmtree(Workspace("result").without_labels("own", "adapted", 0))
     trained.clear()
     assert (adapt(), trained) == (models[2], [])
     assert adapt("--labels", "both", out="new") == models[2]
@@ -100,7 +100,9 @@ def test_the_report_and_the_next_pick_know_the_labeled_frames(monkeypatch):
     monkeypatch.setattr(pick.ModelTeacher, "predict", lambda *given: asked.append(given[0]) or predict(*given))
     frames = pick.write_picked(Path("result"), 8, Path("picked"), "cpu")
     assert np.abs(np.subtract.outer([each.index for each in frames], picked)).min() >= 5
-    assert {module_hash(each.network) for each in asked} == {module_hash(cf.load_model("result/.work/student").network)}
+    assert {module_hash(each.network) for each in asked} == {
+        module_hash(cf.load_model(part("result", "adapted")).network)
+    }
 
 
 def test_strokes_are_completed_and_an_erased_part_of_a_mask_is_not(monkeypatch):
@@ -131,7 +133,7 @@ def test_a_class_that_the_labels_lack_is_rehearsed_with_a_warning(has_wire, monk
     sources, fit = [], Trainer.fit
     monkeypatch.setattr(Trainer, "fit", lambda *given: sources.append(given[2].source) or fit(*given))
     init(monkeypatch, "--labels", "few")
-    warnings = read_run(train_in_project(monkeypatch, "detail_stcl")).get("warnings", [])
+    warnings = read_run(train_in_project(monkeypatch, "adapted")).get("warnings", [])
     assert [each.partition(".")[0] for each in warnings] == ["The labeled frames hardly show wire"] * (not has_wire)
     assert isinstance(sources[-1], WithFewLabels) != has_wire
 
@@ -150,21 +152,21 @@ def edit(change):
 
 
 def init(monkeypatch, *words):
-    monkeypatch.setattr(init_experiment, "resolve", lambda given: resolve(replace(given, steps=4)))
+    monkeypatch.setattr(init_experiment, "make_plan", lambda given: make_plan(replace(given, steps=4)))
     assert main(["init", "mine", "--source", "sim", "--target", "footage", "--lean", *words]) == 0
-    edit(lambda raw: raw["teachers"]["dinov2"].update(TEACHER, names=None, regions=None, towns=0))
+    edit(lambda raw: raw["teachers"]["dinov2"].update(TEACHER, names=None, regions=None))
 
 
 def test_dvc_keeps_all_before_the_fine_tuning(monkeypatch):
     init(monkeypatch)
     variables = os.environ | {"CROSSFADE_DEVICE": "cpu", "CROSSFADE_WORKERS": "1", "CROSSFADE_TRACKING": "off"}
     place = Workspace("mine")
-    names, model = ("own", "detail_stcl", 0), place.model("own", "detail_stcl", 0)
+    names, model = ("own", "adapted", 0), place.model("own", "adapted", 0)
     with warm_python(variables) as warm:
         variables["PATH"] = os.pathsep.join(map(str, (warm or "", Path(sys.executable).parent, variables["PATH"])))
 
         def reproduce():
-            subprocess.run(["dvc", "repro", "adapt@own-detail_stcl-0"], cwd="mine", env=variables, check=True)
+            subprocess.run(["dvc", "repro", "adapt@own-adapted-0"], cwd="mine", env=variables, check=True)
             return {file: file.read_bytes() for file in Path("mine/artifacts/pretrained").rglob("*.json")}
 
         before, first = reproduce(), read_run(model)
@@ -179,9 +181,9 @@ def test_dvc_keeps_all_before_the_fine_tuning(monkeypatch):
 def test_an_interrupted_fine_tuning_resumes_in_a_stage_that_keeps_no_model(monkeypatch):
     paint("few", 3)
     init(monkeypatch, "--labels", "few")
-    train_in_project(monkeypatch, "detail_stcl")
+    train_in_project(monkeypatch, "adapted")
     monkeypatch.chdir("mine")
-    monkeypatch.setenv("DVC_STAGE", "adapt@own-detail_stcl-0")
+    monkeypatch.setenv("DVC_STAGE", "adapt@own-adapted-0")
     resumed, fit = [], Trainer.fit
 
     def interrupted(trainer, *given):
@@ -190,7 +192,7 @@ def test_an_interrupted_fine_tuning_resumes_in_a_stage_that_keeps_no_model(monke
             raise KeyboardInterrupt
 
     monkeypatch.setattr(Trainer, "fit", interrupted)
-    given = Workspace(), read_params(), "own", "detail_stcl", 0, Runtime(device="cpu", track=False)
+    given = Workspace(), read_params(), "own", "adapted", 0, Runtime(device="cpu", track=False)
     with pytest.raises(KeyboardInterrupt):
         train.adapt(*given)
     train.adapt(*given)
@@ -202,26 +204,22 @@ def test_a_count_of_labels_limits_the_fine_tuning_and_repeats_nothing_else(monke
         paint("few", k)
     init(monkeypatch, "--labels", "few")
     raw = yaml.safe_load(Path("mine/params.yaml").read_text())
-    assert raw["recipes"]["detail_stcl"]["train_labels"] is raw["teachers"]["dinov2"]["train_labels"] is None
-    assert read_run(train_in_project(monkeypatch, "detail_stcl"))["parameters"]["fine_tuning"]["frames"] == 3
+    assert raw["recipes"]["adapted"]["train_labels"] is None
+    assert read_run(train_in_project(monkeypatch, "adapted"))["parameters"]["fine_tuning"]["frames"] == 3
     trained.clear()
-    edit(lambda raw: raw["recipes"]["detail_stcl"].update(train_labels=2))
-    assert read_run(train_in_project(monkeypatch, "detail_stcl"))["parameters"]["fine_tuning"]["frames"] == 2
-    assert trained == ["fine-tune own detail_stcl seed 0"]
+    edit(lambda raw: raw["recipes"]["adapted"].update(train_labels=2))
+    assert read_run(train_in_project(monkeypatch, "adapted"))["parameters"]["fine_tuning"]["frames"] == 2
+    assert trained == ["fine-tune own adapted seed 0"]
 
 
 def test_a_teacher_and_a_recipe_can_read_these_labels_too(monkeypatch, trained):
     paint("few", 3)
     init(monkeypatch, "--labels", "few")
-    edit(
-        lambda raw: [
-            each.update(train_labels=1) for each in (raw["teachers"]["dinov2"], raw["recipes"]["detail_source"])
-        ]
-    )
+    edit(lambda raw: [each.update(train_labels=1) for each in (raw["teachers"]["dinov2"], raw["recipes"]["control"])])
     teacher, seen = Workspace("mine").teacher("own", "dinov2", 0), set()
     for width in (6, 9):
         write_png(Path("few/a_3.png"), draw_lines(3, SHAPE, width)[1])
-        for recipe in ("detail_stcl", "detail_source"):
+        for recipe in ("adapted", "control"):
             folder = train_in_project(monkeypatch, recipe)
         seen |= {module_hash(cf.load_model(each).network) for each in (teacher, folder)}
     assert len(seen) == 4
@@ -231,7 +229,7 @@ def test_a_teacher_and_a_recipe_can_read_these_labels_too(monkeypatch, trained):
     ("change", "remedy"),
     [
         (lambda raw: raw["data_sets"]["target"].pop("labels_apart"), "add `labels_apart: true` beside them"),
-        (lambda raw: raw["recipes"]["detail_stcl"].update(fine_tuning=0), "give a recipe `train_labels: 1`"),
+        (lambda raw: raw["recipes"]["adapted"].update(fine_tuning=0), "give a recipe `train_labels: 1`"),
         (lambda raw: None, None),
     ],
 )
@@ -244,12 +242,13 @@ def test_labels_that_nothing_reads_get_a_warning(change, remedy, monkeypatch, ca
     assert warnings == [f"warning: no recipe learns from data_sets.target.train_labels: {remedy}"] * bool(remedy)
 
 
-@pytest.mark.parametrize("method", [{"name": "supervised"}, {"self_training": 1.0}])
+@pytest.mark.parametrize("method", [{"name": "supervised"}, {"name": "self_training"}])
 def test_another_method_is_fine_tuned_too(method, monkeypatch, trained):
     paint("few", 3)
     init(monkeypatch, "--labels", "few")
-    name = "detail_source" if "name" in method else "detail_stcl"
-    edit(lambda raw: raw["recipes"][name].update(method=method, fine_tuning=0.5))
-    folder = train_in_project(monkeypatch, name)
-    assert trained[-2:] == [f"own {name} seed 0", f"fine-tune own {name} seed 0"]
-    assert read_run(folder)["parameters"]["recipe"]["method"]["name"] == method.get("name", "stcl")
+    training = {"steps": 2, "batch": 2, "optimizer": {"frozen_stride": 0}}
+    recipe = {"network": "dinov2_small", "method": method, "training": training, "fine_tuning": 0.5}
+    edit(lambda raw: raw["recipes"].update(other=recipe))
+    folder = train_in_project(monkeypatch, "other")
+    assert trained[-2:] == ["own other seed 0", "fine-tune own other seed 0"]
+    assert read_run(folder)["parameters"]["recipe"]["method"]["name"] == method["name"]

@@ -7,7 +7,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from helpers.small_adaptation import make_small, write_pan
+from helpers.small_adaptation import make_small, part, write_pan
 from helpers.toy_photos import UPRIGHT, write_photos
 from torch import nn
 
@@ -17,10 +17,7 @@ from crossfade.core.errors import UserError
 from crossfade.data.dataset import fitted_size
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.adaptation.report import Report
-from crossfade.pipeline.adaptation.result import compared_folders, take_review
-from crossfade.review.pictures import read_pictures
-from crossfade.review.predictions import PREDICTIONS, Predictions
-from crossfade.review.session import Review
+from crossfade.pipeline.config.schema import read_params
 from crossfade.teachers.regions.sam import RegionFinder
 
 pytestmark = pytest.mark.slow
@@ -51,21 +48,20 @@ def video(place, tmp_path, monkeypatch):
 
 
 def test_classes_alone_give_a_model_and_a_page_without_a_comparison(video, capsys):
-    before = Path("adapted/.work/student/run.json").stat().st_mtime_ns
+    before = part("adapted", "adapted").joinpath("run.json").stat().st_mtime_ns
     assert main(["adapt", video, "--classes", *CLASSES, *OPTIONS]) == 0
-    assert Path("adapted/.work/student/run.json").stat().st_mtime_ns == before
+    assert part("adapted", "adapted").joinpath("run.json").stat().st_mtime_ns == before
     said = capsys.readouterr().out
-    assert "  reef         its name" in said
-    assert said.index("teacher_preview.jpg") < said.index("There is no source model")
+    assert "There is no source model" in said
     assert cv2.imread("adapted/teacher_preview.jpg") is not None
     model, page = cf.load_model("adapted"), Path("adapted/index.html").read_text()
     assert (model.classes, model.config.frame.kind, model.steady) == (NAMES, "frozen_vit", True)
-    assert model.description["trained_on"]["recipe"] == "dinov2_head"
+    assert model.description["trained_on"]["recipe"] == "adapted"
     assert "What the teacher knows" in page
     assert "&lt;b&gt;fish" in page
     assert not any(text in page for text in ("<b>fish", "Before and after", "--keep"))
     assert not Path("adapted/models/source").exists()
-    assert not Path("adapted/.work/cache/streets").exists()
+    assert not part("adapted", "cache").joinpath("streets").exists()
 
 
 def test_python_gives_the_same_model_and_another_description_another_teacher(video):
@@ -89,16 +85,7 @@ def test_either_student_serves_the_other_commands(video, student, kind):
     assert main(["export", "adapted", "--out", "graph.pt2"]) == 0
 
 
-def test_a_review_compares_with_the_teacher_and_never_takes_the_model_away(video, capsys):
-    out = Path("adapted")
-    review = Review(Predictions.load(out / PREDICTIONS), out)
-    for point in review.points[:40]:
-        review.answer(point, 0, NAMES[review.predictions.labels[1][point]])
-    report = take_review(out, review)
-    assert report.review.gain < 0
-    assert report.kept == "adapted"
-    assert "than its teacher" in (out / "index.html").read_text()
-    assert cf.load_model(compared_folders(out)[1]).classes == NAMES
+def test_there_is_no_source_model_to_keep(video, capsys):
     assert main(["review", "adapted", "--keep", "source"]) == 2
     assert "without a source model" in capsys.readouterr().err
 
@@ -147,18 +134,22 @@ def test_a_module_can_be_replaced_by_a_new_student(video):
 
 def test_a_frozen_student_is_adapted_further_as_a_source_model(video):
     adapted = cf.adapt(cf.load_model("adapted"), video, out="further", device="cpu", steps=4, force=True)
-    assert adapted.report.recipe == "dinov2_head"
-    assert "the source model" in Path("further/.work/labels/labels.json").read_text()
+    assert read_params(Path("further/params.yaml")).recipes["adapted"].method.name == "frozen_head"
+    assert "the source model" in part("further", "labels").joinpath("labels.json").read_text()
 
 
-def test_video_gives_the_student_a_memory_once_and_photos_give_none(video):
-    before = Path("adapted/.work/memory/run.json").stat().st_mtime_ns
-    assert cf.adapt(video, classes=CLASSES, out="adapted", device="cpu", steps=4).model.config.temporal.kind == "memory"
-    assert Path("adapted/.work/memory/run.json").stat().st_mtime_ns == before
-    Path("photos").mkdir()
-    for k, photo in enumerate(np.random.default_rng(0).integers(0, 255, (12, 18, 24, 3), np.uint8)):
-        cv2.imwrite(f"photos/{k:02d}.png", cv2.resize(photo, (96, 72)))
-    assert cf.adapt("photos", classes=CLASSES, out="other", device="cpu", steps=4).model.network.memory is None
+def test_a_memory_is_a_model_of_its_own_that_comes_on_request_and_needs_video(video):
+    assert not Path("adapted/models/memory").exists()
+    before = part("adapted", "adapted").joinpath("run.json").read_bytes()
+    adapted = cf.adapt(video, out="adapted", device="cpu", memory=True)
+    assert (adapted.model.network.memory, cf.load_model("adapted").network.memory) == (None, None)
+    assert cf.load_model(adapted.report.memory).config.temporal.kind == "memory"
+    assert part("adapted", "adapted").joinpath("run.json").read_bytes() == before
+    cf.adapt(video, out="adapted", device="cpu", memory=False)
+    assert not Path("adapted/models/memory").exists()
+    write_photos("photos", [f"{k}.jpg" for k in range(6)])
+    with pytest.raises(UserError, match="these are photos: leave out --memory"):
+        cf.adapt("photos", classes=CLASSES, out="other", memory=True)
 
 
 def test_photos_of_many_sizes_are_footage(video, capsys):
@@ -184,7 +175,7 @@ def test_mistakes_are_refused_before_anything_is_written(video, options, message
 
 
 @pytest.mark.parametrize("given", ["photos", "photos/[0-4].jpg"])
-def test_photos_are_learned_from_reviewed_and_picked_in_their_own_shapes(given, video, monkeypatch):
+def test_photos_are_learned_from_and_picked_in_their_own_shapes(given, video, monkeypatch):
     write_photos("photos", [f"{k}.jpg" for k in range(6)], upright=[0, 2])
     shapes, regions = set(), RegionFinder.regions
     monkeypatch.setattr(RegionFinder, "regions", lambda self, image: shapes.add(image.shape) or regions(self, image))
@@ -193,6 +184,3 @@ def test_photos_are_learned_from_reviewed_and_picked_in_their_own_shapes(given, 
     assert (model.size, model.network.memory) == ((48, 64), None)
     assert main(["pick", "of_photos", "--frames", "3", "--out", "picked"]) == 0
     assert len({file.stem for file in Path("picked").rglob("[0-4].*")}) == 3
-    Path("photos/0.jpg").unlink()  # which moves the others up
-    (shown,) = read_pictures(Predictions.load(Path("of_photos", PREDICTIONS)), Path("of_photos"))
-    assert shown.index == (4 if given == "photos" else 0)

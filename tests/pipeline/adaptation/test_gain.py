@@ -11,15 +11,15 @@ import numpy as np
 import pytest
 import torch
 from helpers import toy_lines, weights
+from helpers.small_adaptation import part
 
 import crossfade as cf
-from benchmarks.rows.retraining import train_supervised
 from crossfade.core.files import write_png
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.label_space import load_label_space
 from crossfade.datasets.renderer.render import render_video
 from crossfade.pipeline.adaptation import compare, page
-from crossfade.pipeline.config.presets import merged, preset, read_presets
+from crossfade.pipeline.config.presets import merged, preset
 from crossfade.teachers.foundation_options import FoundationOptions
 from examples import render_belt
 
@@ -29,7 +29,7 @@ SIZE, STREET = (192, 256), load_label_space("cityscapes19")
 SCORED = {"road": "asphalt", "building": "house facade", "vegetation": "foliage", "sky": "clouds", "car": "automobile"}
 """The large classes, with names that no street table has."""
 TEACHER = {"encoder": "dinov2-small", "size": (288, 384), "source_frames": 4, "frames": 12, "refine": {"edges": 2}}
-SMALLER = {"size": TEACHER["size"], "source_frames": 4, "frames": 6, "towns": 0, "head": {"source_steps": 150}}
+SMALLER = {"size": TEACHER["size"], "source_frames": 4, "frames": 6, "head": {"source_steps": 150}}
 NAMED = preset("teachers", "dinov2_names") | SMALLER
 TINT = (1.0, 0.7, 0.15)
 ADD_RAIN = runpy.run_path(str(Path(__file__).parents[3] / "examples/render_drive.py"))["add_rain"]
@@ -72,18 +72,19 @@ def miou(model, clips, names):
 
 
 def test_the_street_model_gains_in_the_rain_with_the_source_mixed_in(drive, tmp_path):
-    source, teacher = cf.load_model("street-lite0", size=SIZE), FoundationOptions(**TEACHER, towns=0)
-    adapted = cf.adapt(source, drive[0], out=tmp_path, teacher=teacher, steps=60, device="cpu")
+    source, teacher = cf.load_model("street-lite0", size=SIZE), FoundationOptions(**TEACHER, street_head=True)
+    adapted = cf.adapt(
+        source, drive[0], out=tmp_path, source="rendered-streets", teacher=teacher, steps=60, device="cpu"
+    )
     before, after = (miou(model, drive[1], [*SCORED]) for model in (source, adapted.model))
     assert adapted.report.deployed
-    assert (tmp_path / ".work/source").is_dir()
+    assert (part(tmp_path, "source")).is_dir()
     assert after > before + 5
 
 
 def test_a_model_is_learned_from_names_alone(drive, tmp_path):
     teacher, names = FoundationOptions(**NAMED), [*SCORED.values()]
     adapted = cf.adapt(drive[0], classes=names, size=SIZE, out=tmp_path, teacher=teacher, steps=100, device="cpu")
-    assert adapted.model.network.memory is not None
     assert miou(adapted.model, drive[1], names) > 35  # chance is below 10
 
 
@@ -119,9 +120,8 @@ def test_thin_lines_are_learned_down_to_the_pixel_and_nearly_as_well_as_by_the_c
     teacher = FoundationOptions(encoder="dinov2-small", size=size, head={"source_steps": 60, "target_steps": 10})
     options = {"source": tmp_path / "sim", "size": size, "teacher": teacher, "steps": 30, "device": "cpu"}
     cf.adapt(tmp_path / "real", classes=toy_lines.CLASSES, out=tmp_path / "out", **options)
-    train_supervised(tmp_path / "out", tmp_path / "out/models/control", seed=0)
     images, truth = map(np.stack, zip(*(toy_lines.draw_lines(90 + k, size, **look) for k in range(4)), strict=True))
-    models = (cf.load_model(tmp_path / "out/models" / name) for name in ("adapted", "control", "teacher"))
+    models = (cf.load_model(tmp_path / "out/models" / name) for name in ("adapted", "source", "teacher"))
     found = [np.stack([cf.predict(model, image, device="cpu").labels for image in images]) for model in models]
     adapted, control, coarse = ((labels & truth).sum() / (labels | truth).sum() for labels in found)
     assert adapted > max(0.6, 2 * coarse, 0.9 * control)
@@ -142,11 +142,10 @@ def test_the_default_recipe_beats_its_control_across_a_domain_gap(tmp_path):
         for part, picture in zip(("images", "labels"), draw_belt(k, False), strict=True):
             write_png(tmp_path / f"sim/{part}/{k}.png", picture)
         write_png(tmp_path / f"real/{k}.png", draw_belt(k, True)[0])
-    teacher = FoundationOptions(**merged(NAMED, read_presets()["adapt"]["tuned_student"]["teacher"]))
+    teacher = FoundationOptions(**merged(NAMED()["adapt"]["tuned_student"]["teacher"]))
     options = {"source": tmp_path / "sim", "size": size, "teacher": teacher, "steps": 30, "device": "cpu"}
     adapted = cf.adapt(tmp_path / "real", classes=classes, out=tmp_path / "out", **options).model
-    train_supervised(tmp_path / "out", tmp_path / "control", seed=0)
-    control = cf.load_model(tmp_path / "control")
+    control = cf.load_model(tmp_path / "out/models/source")
 
     def score(model, is_real):
         matrix = ConfusionMatrix(len(classes))
@@ -155,7 +154,7 @@ def test_the_default_recipe_beats_its_control_across_a_domain_gap(tmp_path):
         return 100 * matrix.miou()
 
     at_home, before, after = score(control, False), score(control, True), score(adapted, True)
-    assert adapted.description["trained_on"]["recipe"] == "tuned_mean_teacher"
+    assert adapted.description["trained_on"]["recipe"] == "adapted"
     assert "its name" in str(cf.load_model(tmp_path / "out/models/teacher").description["learned_from"])
     assert at_home > before + 10  # the control has learned the source, and fails because of the gap
     assert after > before + 3

@@ -30,7 +30,7 @@ def here(tmp_path, monkeypatch):
     """Two weeks of video. An adaptation stops when its data are ready."""
     monkeypatch.chdir(tmp_path)
     make_quick(monkeypatch)
-    monkeypatch.setattr("crossfade.pipeline.adaptation.steps.Work.teach", Mock(side_effect=KeyboardInterrupt))
+    monkeypatch.setattr("crossfade.pipeline.in_process.run_stage", Mock(side_effect=KeyboardInterrupt))
     for week in (1, 2):
         write_video(f"data/footage/week{week}.mp4", pan(week, 24))
 
@@ -49,7 +49,6 @@ def source(folder, classes, k=1, suffix=""):
 def adapt(week, words=""):
     assert main(f"adapt data/footage/week{week}.mp4 {words} --steps 2 --out out --workers 1".split()) == 130
     Path("out/.work/history.json").unlink()  # so that the footage stays, as that of a finished result does
-    shutil.copy("out/.work/params.yaml", "out")
 
 
 def shown(manifest, params):
@@ -61,7 +60,7 @@ def shown(manifest, params):
 
 
 def in_result(name):
-    return shown(Manifest.load(Path("out/.work", name)), read_params(Path("out/.work/params.yaml")))
+    return shown(Manifest.load(Workspace("out").data(name)), read_params(Path("out/params.yaml")))
 
 
 def in_project(name):
@@ -166,15 +165,6 @@ def test_a_later_export_corrects_a_label_and_labels_can_go(caplog):
     assert (in_result("footage"), "labels in few are left out" in caplog.text) == (["duck"], True)
     adapt(1, "--labels none")
     assert in_result("footage") == []
-
-
-def test_clips_stay_if_their_note_lacks_an_option_that_has_its_default():
-    adapt(1, "--classes table drill")
-    known = read_note(file := Path("out/.work/footage/inputs.json"))
-    del known["inputs"]["options"]["labels_root"]
-    write_json(file, known, checked=True)
-    adapt(1)
-    assert read_note(file) == known
 
 
 def test_as_many_classes_work_as_a_label_has_ids_for(capsys):

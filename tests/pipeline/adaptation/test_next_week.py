@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import pytest
 import yaml
 from helpers.quick_adaptation import make_quick, pan, write_video
-from helpers.small_adaptation import TEACHER, finished_steps
+from helpers.small_adaptation import TEACHER, finished_steps, part
 from helpers.toy_lines import write_source
 
 import crossfade as cf
@@ -19,7 +19,6 @@ from crossfade.data.dataset import Domain
 from crossfade.data.manifest import Manifest
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.adaptation.adapt import _budget
-from crossfade.pipeline.adaptation.settings import Given, resolve
 from crossfade.pipeline.adaptation.start import Start
 from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.train import train_recipe
@@ -46,7 +45,7 @@ def weights(model):
 
 def taught_frames(out="mine"):
     """The pixels of the frames that the teacher reads."""
-    clips = Domain(Manifest.load(Path(out, ".work/footage")), None, None, (48, 64), ("train",))
+    clips = Domain(Manifest.load(part(out, "footage")), None, None, (48, 64), ("train",))
     return {clips.image(*place).tobytes() for place in varied_frames(clips, 4)}
 
 
@@ -100,7 +99,7 @@ def test_an_interrupted_adaptation_neither_adds_nor_loses_footage(monkeypatch):
     frames = taught_frames()
     write_video("mistake.mp4", pan(3, 24))
     with monkeypatch.context() as patch:
-        patch.setattr("crossfade.pipeline.adaptation.steps.prepare_data_set", Mock(side_effect=KeyboardInterrupt))
+        patch.setattr("crossfade.pipeline.prepare.prepare_data_set", Mock(side_effect=KeyboardInterrupt))
         assert adapt("mistake.mp4") == 130
     assert adapt("week2.mp4") == 0
     assert (frames < taught_frames(), len(taught_frames())) == (True, 2 * len(frames))
@@ -124,7 +123,7 @@ def test_a_teacher_that_was_an_object_does_not_keep_the_rest_from_going_on(tmp_p
     cf.adapt(
         "week1.mp4",
         classes=CLASSES,
-        teacher=FoundationOptions(**TEACHER, names="siglip2-base", towns=0),
+        teacher=FoundationOptions(**TEACHER, names="siglip2-base"),
         steps=2,
         out="mine",
     )
@@ -138,25 +137,23 @@ def test_a_teacher_that_was_an_object_does_not_keep_the_rest_from_going_on(tmp_p
 
 @pytest.mark.parametrize(("words", "out"), [((), "mine"), (("--model", "mine"), "next")])
 def test_a_class_is_added(words, out):
-    frames, features = taught_frames(), {file.name for file in Path("mine/.work/cache/features").iterdir()}
+    frames, features = taught_frames(), {file.name for file in part("mine", "cache").joinpath("features").iterdir()}
     assert adapt("week2.mp4", *words, "--classes", *CLASSES, "diver", "--steps", "2", out=out) == 0
     assert cf.load_model(out).classes == (*NAMES, "diver")
     assert frames < taught_frames(out)
-    assert features < {file.name for file in Path(out, ".work/cache/features").iterdir()}
+    assert features < {file.name for file in part(out, "cache").joinpath("features").iterdir()}
 
 
 def test_a_result_as_the_source_model_brings_its_footage_and_its_descriptions():
     assert adapt("week2.mp4", "--model", "mine", "--steps", "2", out="next") == 0
     assert taught_frames() < taught_frames("next")
-    assert read_json(Path("next/.work/labels/labels.json"))["words"]["fish"] == ["a small fish"]
+    assert read_json(part("next", "labels").joinpath("labels.json"))["words"]["fish"] == ["a small fish"]
 
 
-@pytest.mark.parametrize(("classes", "presets"), [(("background", "person", "car"), 1), (("road", "person", "car"), 0)])
-def test_a_model_of_people_and_cars_is_no_street_model_without_a_road(classes, presets):
-    model = cf.load_model("mine").without_memory()
-    start = Start.of(replace(model, classes=classes), {}, None, None)
-    config = resolve(Given(["week2.mp4"], start, (72, 96)))
-    assert (config.presets.count("any_classes"), config.source is None) == (presets, bool(presets))
+@pytest.mark.parametrize("other", ["background", "road"])
+def test_a_model_of_people_and_cars_is_no_street_model_without_a_road(other):
+    model = replace(cf.load_model("mine"), classes=(other, "person", "car"))
+    assert Start.of(model, {}, None, None).is_street == (other == "road")
 
 
 @pytest.mark.parametrize("record", ["arguments", "settings"])
@@ -189,5 +186,5 @@ def test_a_result_and_its_project_have_equal_weights(start):
     with chdir("project"):
         Path("dvc.yaml").unlink()  # so that no time goes into recording the results
         params = read_params()
-        folder = train_recipe(Workspace(), params, "own", params.recipe_names[-1], 0, Runtime(device="cpu"))
-        assert (params.recipe_names[-1], weights(folder)) == ("dinov2_memory", expected)
+        folder = train_recipe(Workspace(), params, "own", "adapted", 0, Runtime(device="cpu"))
+        assert weights(folder) == expected

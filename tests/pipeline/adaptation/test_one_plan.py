@@ -1,6 +1,8 @@
 """`adapt`, `init` and the clone have one plan, and `dvc repro` trains the weights of `adapt`."""
 
 import os
+import re
+import shutil
 import subprocess
 import sys
 from dataclasses import replace
@@ -11,7 +13,7 @@ import numpy as np
 import pytest
 import torch
 from helpers.quick_adaptation import pan, write_video
-from helpers.small_adaptation import make_small, small_presets
+from helpers.small_adaptation import change_plans, make_small
 from helpers.tiny_sam import tiny_sam
 from helpers.tiny_siglip import tiny_siglip
 from helpers.toy_lines import draw_lines, write_source
@@ -19,16 +21,16 @@ from helpers.toy_lines import draw_lines, write_source
 import crossfade as cf
 from crossfade.cli.main import main
 from crossfade.core.files import write_png
-from crossfade.data.label_space import load_label_space
 from crossfade.datasets.folder.index import find_files, footage_of
+from crossfade.datasets.footage.config import FootageConfig
+from crossfade.datasets.source_folder import source_config
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline import train
-from crossfade.pipeline.adaptation import init_experiment, settings
-from crossfade.pipeline.adaptation.params import write_params
-from crossfade.pipeline.adaptation.settings import Given, resolve
+from crossfade.pipeline.adaptation import init_experiment
+from crossfade.pipeline.adaptation.given import Given
+from crossfade.pipeline.adaptation.plan import make_plan
 from crossfade.pipeline.adaptation.start import Start
 from crossfade.pipeline.config.experiments import experiment_text
-from crossfade.pipeline.config.presets import merged
 from crossfade.pipeline.config.schema import check_params, read_params
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
@@ -36,7 +38,7 @@ from tasks.warm import warm_python
 
 pytestmark = pytest.mark.slow
 
-SHAPE, RECIPE = (72, 96), "tuned_mean_teacher"
+SHAPE = (72, 96)
 ADAPT = ["adapt", "footage", "--source", "sim", "--out", "result", "--device", "cpu", "--workers", "1"]
 INIT = ["init", "mine", "--source", "sim", "--target", "footage"]
 
@@ -62,15 +64,15 @@ def training(params, name):
     return {
         "seeds": params.seeds,
         "teachers": params.teachers,
-        "network": params.networks[recipe.network].model_dump(exclude={"pretraining", "optional"}),
-        "pretraining": params.pretraining_of(recipe.network),
+        "network": params.network_of(name).model_dump(exclude={"pretraining"}),
+        "pretraining": None if recipe.own_network else params.pretraining_of(recipe.network),
         "recipe": recipe.model_dump(exclude={"network", "training", "start"}),
         "training": params.training_of(name),
     }
 
 
 def whole(params, name):
-    """The same with the data and the memory. A project has the ids of the source's `table` in its label space."""
+    """The same with the data and the continued recipes. A project has the ids of the source's `table` in its label space."""
     pair = params.pairs["own"]
     target = params.data_sets[pair.target]
     return training(params, name) | {
@@ -84,20 +86,20 @@ def whole(params, name):
 
 
 def plan_of_adapt(monkeypatch, *words):
-    monkeypatch.setattr("crossfade.pipeline.adaptation.steps.Work.teach", Mock(side_effect=KeyboardInterrupt))
+    monkeypatch.setattr("crossfade.pipeline.in_process.prepare_pair", Mock(side_effect=KeyboardInterrupt))
     main([*ADAPT, *words])
-    return read_params(Path("result/.work/params.yaml"))
+    return read_params(Path("result/params.yaml"))
 
 
 @pytest.mark.parametrize(
     ("kind", "classes", "words", "lean"),
     [
         ("stills", "background wire", "", False),
-        ("stills", "road tree", "--budget gpu", True),
+        ("stills", "road tree", "--budget gpu --source rendered-streets", True),
         ("stills", "background wire", "--labels few", True),
         ("video", "background wire", "--distill", True),
         ("video", "road tree", "--labels few", False),
-        ("video", "background wire", "--budget gpu", False),
+        ("video", "background wire", "--budget gpu --memory", False),
         ("frames", "soil tree weed", "", True),
         ("video", "background wire", "--budget gpu --distill", False),
     ],
@@ -108,12 +110,11 @@ def test_the_plans_are_equal(kind, classes, words, lean, monkeypatch):
     write_png(Path("few/3.png" if kind == "stills" else "few/a_3.png"), draw_lines(0, SHAPE)[1])
     assert main([*INIT, *words.split(), *["--lean"] * lean]) == 0
     project, result = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch, *words.split())
-    assert whole(project, "detail_stcl") == whole(result, result.recipe_names[0])
-    adapted, control = map(project.training_of, ("detail_stcl", project.recipes["detail_stcl"].control))
-    assert control.steps == result.pretraining.training.steps + adapted.steps
+    assert [whole(project, name) for name in result.recipes] == [whole(result, name) for name in result.recipes]
+    adapted, control = map(project.training_of, ("adapted", project.recipes["adapted"].control))
+    assert control.steps == result.network_of("adapted").pretraining.training.steps + adapted.steps
     assert (control.batch, control.crop, control.seed_offset) == (adapted.batch, adapted.crop, 1000)
-    networks = project.networks.keys() - {"small"}
-    assert ([*project.recipes] == ["detail_stcl", "detail_source"]) == (len(networks) == 1) == lean
+    assert ([*project.recipes] == ["control", "adapted"]) == (len(project.networks) == 1) == lean
 
 
 @pytest.mark.parametrize("kind", ["stills", "video", "frames", "splits"])
@@ -127,45 +128,59 @@ def test_labels_for_scores_and_splits_change_only_the_targets_frames(kind, monke
     write_png(Path(f"scored/{name}.png"), draw_lines(0, SHAPE)[1])
     assert main([*INIT, "--target-labels", "scored", "--lean"]) == 0
     plans = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch)
-    project, result = (whole(each, each.recipe_names[0]) for each in plans)
+    project, result = (whole(each, "adapted") for each in plans)
     assert [key for key in project if project[key] != result[key]] == ["target"]
 
 
-def test_the_street_model_helps_both_teachers_if_the_source_has_its_classes(monkeypatch):
-    film("stills")
-    Path("sim/classes.txt").write_text("\n".join(load_label_space("cityscapes19").classes))
-    monkeypatch.setattr("crossfade.pipeline.adaptation.start._has_dinov2", lambda: True)
-    monkeypatch.setattr("crossfade.evaluation.label_check.check_domains", lambda *_: [])
-    assert main(INIT) == 0
-    project, result = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch)
-    teacher = result.teachers["dinov2"].model_copy(update={"source_model": "street-lite0"})  # a result has a copy
-    assert training(project, "detail_stcl") == training(result, RECIPE) | {"teachers": {"dinov2": teacher}}
-
-
-@pytest.mark.parametrize(
-    ("kind", "words", "stage", "recipe"),
-    [
-        ("stills", ["--labels", "few"], "adapt@own-detail_stcl-0", "detail_stcl"),
-        ("video", [], "continue", "dinov2_memory"),
-    ],
-)
-def test_the_weights_are_equal(kind, words, stage, recipe, monkeypatch):
-    film(kind)
-    make_small(monkeypatch)
-    helpers = {"adapt": {"any_classes": {"teacher": {"names": str(tiny_siglip()), "regions": str(tiny_sam())}}}}
-    monkeypatch.setattr(settings, "read_presets", lambda: merged(small_presets(), helpers))
-    monkeypatch.setattr(init_experiment, "resolve", lambda given: resolve(replace(given, steps=3)))
-    write_png(Path("few/3.png"), 1 - draw_lines(23, SHAPE)[1])
-    Path("few/classes.txt").write_text("wire\nbackground\n")
-    assert main([*ADAPT, *words, "--steps", "3"]) == main([*INIT, *words, "--lean"]) == 0
+@pytest.fixture
+def dvc(monkeypatch):
+    """A function that runs `dvc repro` in a folder and returns the stages that ran, in small adaptations."""
+    make_small(monkeypatch, whole=True)
+    change_plans(monkeypatch, {"always": {"teacher": {"names": str(tiny_siglip()), "regions": str(tiny_sam())}}})
     variables = os.environ | {"CROSSFADE_DEVICE": "cpu", "CROSSFADE_WORKERS": "1", "CROSSFADE_TRACKING": "off"}
     variables["OMP_NUM_THREADS"] = str(torch.get_num_threads())
     with warm_python(variables) as warm:
         variables["PATH"] = os.pathsep.join(map(str, (warm or "", Path(sys.executable).parent, variables["PATH"])))
-        subprocess.run(["dvc", "repro", stage], cwd="mine", env=variables, check=True)
-    folders = "result/models/adapted", f"mine/artifacts/models/own/{recipe}/seed-0", "result/models/source"
-    adapted, reproduced, pretrained = (module_hash(cf.load_model(each).network) for each in folders)
-    assert adapted == reproduced != pretrained
+
+        def reproduce(folder, *targets):
+            said = subprocess.check_output(["dvc", "repro", *targets], cwd=folder, env=variables, text=True)
+            return re.findall(r"Running stage '(.*?)'", said)
+
+        yield reproduce
+
+
+def test_dvc_trains_the_weights_of_adapt(dvc, monkeypatch):
+    film("stills")
+    monkeypatch.setattr(init_experiment, "make_plan", lambda given: make_plan(replace(given, steps=3)))
+    write_png(Path("few/3.png"), 1 - draw_lines(23, SHAPE)[1])
+    Path("few/classes.txt").write_text("wire\nbackground\n")
+    assert main([*ADAPT, "--labels", "few", "--steps", "3"]) == main([*INIT, "--labels", "few", "--lean"]) == 0
+    dvc("mine", "adapt@own-adapted-0")
+    folders = "result/models/adapted", "mine/artifacts/models/own/adapted/seed-0", "result/models/source"
+    adapted, reproduced, control = (module_hash(cf.load_model(each).network) for each in folders)
+    assert adapted == reproduced != control
+
+
+def test_a_result_is_a_finished_project_with_its_runs_in_mlflow(dvc, monkeypatch, empty_database):
+    from mlflow import MlflowClient
+
+    film("video")
+    monkeypatch.setenv("CROSSFADE_TRACKING", "on")
+    Path("result/.work").mkdir(parents=True)
+    shutil.copy(empty_database, "result/mlflow.db")
+    assert main([*ADAPT, "--steps", "2", "--distill", "--memory"]) == 0
+    assert dvc("result") == ["versions"]
+    client = MlflowClient(f"sqlite:///{Path('result/mlflow.db').absolute()}")
+    runs = {run.info.run_name for run in client.search_runs([client.get_experiment_by_name("own").experiment_id])}
+    assert {f"{name} seed-0" for name in ("control", "adapted", "distilled", "memory")} < runs
+    assert not Path("mlflow.db").exists()
+    planned = dvc("result", "--dry", "--force")
+    assert [stage for stage in planned if stage.startswith(("continue", "label"))] == [
+        "label@own-dinov2-dinov2_small-0",
+        "continue@own-distilled-0",
+        "continue@own-memory-0",
+    ]
+    assert sum(len(file.read_text().splitlines()) for file in Path("result").glob("*/*.py")) <= 600
 
 
 def test_the_clone_has_the_plan_for_its_classes_and_its_size():
@@ -173,8 +188,11 @@ def test_the_clone_has_the_plan_for_its_classes_and_its_size():
     pair = clone.pairs["street"]
     Path("sim/classes.txt").write_text("\n".join(pair.space.classes))
     start = Start(pair.space, None, None, "dinov2-tuned", pair.size)
-    config = resolve(Given(["a.mp4"], start, pair.size, source="sim", source_labels=[np.zeros(pair.size, np.uint8)]))
-    assert training(clone, "detail_stcl") == training(write_params(Path(), config, 0), RECIPE)
+    given = Given(start, FootageConfig(videos="a.mp4"), pair.size, source_config([Path("sim")]), streets=True)
+    plan = make_plan(replace(given, source_labels=[np.zeros(pair.size, np.uint8)]))
+    planned, own = training(check_params(plan.text, plan.paths), "adapted"), training(clone, "adapted")
+    assert [key for key in own if own[key] != planned[key]] in ([], ["teachers"])  # its source is streets already
+    assert own["teachers"]["dinov2"].vote == planned["teachers"]["dinov2"].vote
     assert check_params(experiment_text("street")).recipes.items() <= clone.recipes.items()
 
 
@@ -193,7 +211,7 @@ def test_a_gpu_trains_the_baselines_as_long_as_the_default(classes):
     write_png(Path("scored/3.png"), draw_lines(0, SHAPE)[1])
     assert main([*INIT, "--target-labels", "scored", "--budget", "gpu"]) == 0
     params = read_params(Path("mine/params.yaml"))
-    trainings = [*map(params.training_of, ("detail_stcl", "dinov2_stcl", "self_training", "oracle"))]
+    trainings = [*map(params.training_of, ("adapted", "dinov2_stcl", "self_training", "oracle"))]
     assert {(each.steps, each.batch) for each in (*trainings, params.pretraining.training)} == {(4000, 8)}
     assert params.training_of("source_only").steps == 0
 

@@ -6,6 +6,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
+from helpers.small_adaptation import part
 
 from crossfade.cli.main import main
 from crossfade.core.errors import UserError
@@ -17,7 +18,6 @@ from crossfade.media.images import read_image
 from crossfade.media.video.reader import open_frames
 from crossfade.media.video.writer import VideoWriter
 from crossfade.models.frame.frozen_vit import FrozenViT
-from crossfade.pipeline.adaptation import adapt
 from crossfade.pipeline.adaptation.pick import pick_frames, write_picked
 from tests.helpers.exports import cvat_export, label_studio_export
 from tests.helpers.small_adaptation import make_small
@@ -40,7 +40,7 @@ def run_adapt(videos, *words):
 
     with pytest.MonkeyPatch.context() as patch:
         make_small(patch)
-        patch.setattr(adapt.Work, "train", stop)
+        patch.setattr("crossfade.pipeline.train.adapt", stop)
         with pytest.raises(StoppedError):
             main(["adapt", *map(str, videos), "--out", "adapted", "--steps", "1", "--workers", "0", *words])
 
@@ -61,7 +61,7 @@ def place(tmp_path_factory):
                 writer.add(frame)
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder)
-        run_adapt(VIDEOS)
+        run_adapt(VIDEOS, "--source", "rendered-streets")
         assert main(["pick", "adapted", "--frames", "4", "--out", "picked"]) == 0
     return folder
 
@@ -86,7 +86,7 @@ def alike(first, second):
 
 def kept(split):
     """Yield (image, label or None) of the frames that the adaptation in the current folder has kept."""
-    domain = Domain(Manifest.load(Path("adapted/.work/footage")), None, SPACE, (72, 96), (split,))
+    domain = Domain(Manifest.load(part("adapted", "footage")), None, SPACE, (72, 96), (split,))
     for clip in domain.videos:
         for k, frame in enumerate(clip.frames):
             yield domain.image(clip, k), None if frame.label is None else domain.label_of(clip, k)
@@ -116,7 +116,7 @@ def test_the_masks_are_the_pseudo_labels_and_need_no_pass_through_the_encoder(vi
     (frame,) = write_picked(Path("adapted"), 1, Path("one"))
     export = read_annotations(cvat_export(Path("one"), Path("job.zip")))
     number = [alike(image, frame_of(frame.video, frame.index)) for image, _ in kept("train")].index(True)
-    pseudo_labels = cv2.imread(f"adapted/.work/labels/{number:06d}.png", cv2.IMREAD_UNCHANGED)
+    pseudo_labels = cv2.imread(str(part("adapted", "labels") / f"{number:06d}.png"), cv2.IMREAD_UNCHANGED)
     mask = cv2.resize(export.draw(export.images[0]), pseudo_labels.shape[::-1], interpolation=cv2.INTER_NEAREST_EXACT)
     assert export.classes == SPACE.classes
     assert (mask == pseudo_labels).mean() > 0.9

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 import torch
-from helpers.small_adaptation import make_small
+from helpers.small_adaptation import make_small, part
 from helpers.toy_lines import CLASSES, write_pan, write_source
 
 import crossfade as cf
@@ -38,9 +38,11 @@ def adapt_in(request, tmp_path, monkeypatch):
 
     def adapt(precision):
         monkeypatch.setattr(Precision, "fastest", lambda device: precision)
-        model = cf.adapt(video, out=tmp_path / "out", classes=CLASSES, source=source, device="cpu", steps=2).model
+        model = cf.adapt(
+            video, out=tmp_path / "out", classes=CLASSES, source=source, device="cpu", steps=2, memory=True
+        ).model
         assert read_run(tmp_path / "out")["precision"]["features"] == str(precision)
-        assert read_run(tmp_path / "out/.work/teacher")["precision"] == {"features": str(precision)}
+        assert read_run(part(tmp_path / "out", "teacher"))["precision"] == {"features": str(precision)}
         assert all(weight.isfinite().all() for weight in model.network.parameters())
         assert {frame.labels.shape for frame in cf.predict(model, video, device="cpu")} == {SHAPE}
 

@@ -1,4 +1,4 @@
-"""An adaptation that is damaged, moved, or given other videos; also one that recorded no checksums and no pictures."""
+"""An adaptation that is damaged, moved, or given other videos; also one that an earlier release has stored."""
 
 import json
 import os
@@ -6,33 +6,31 @@ import shutil
 from pathlib import Path
 
 import cv2
-import numpy as np
 import pytest
-from helpers.quick_adaptation import adapt, answer, make_quick, pan, write_model, write_video
-from helpers.small_adaptation import finished_steps
+from helpers.quick_adaptation import adapt, make_quick, pan, write_model, write_video
+from helpers.small_adaptation import finished_steps, part
 
 from crossfade.cli.main import main
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_json
 from crossfade.core.results import checksums
 from crossfade.data.manifest import Manifest
-from crossfade.media.thumbnails import same_picture, thumbnail
+from crossfade.media.thumbnails import same_picture, thumbnail, to_text
 from crossfade.pipeline.adaptation.adapt import adapt_footage
+from crossfade.pipeline.adaptation.footage import moment_of, thumbnail_of
 from crossfade.pipeline.adaptation.layout import teacher_inputs
 from crossfade.pipeline.adaptation.pick import pick_frames, write_picked
-from crossfade.pipeline.adaptation.report import Report
-from crossfade.pipeline.adaptation.result import keep_model, open_review
-from crossfade.pipeline.adaptation.steps import Work
-from crossfade.review.pictures import read_pictures
-from crossfade.review.predictions import Predictions
-from crossfade.teachers.answers.file import read_answers
+from crossfade.pipeline.adaptation.result import keep_model
+from crossfade.pipeline.domain_pair import indexed_pair
+from crossfade.pipeline.teach import located_answers
+from crossfade.teachers.answers.file import Answer, read_answers, write_answers
 from crossfade.training.config import Runtime
 
 pytestmark = pytest.mark.slow
 
 VIDEOS = ("front/drive.mp4", "rear/drive.mp4", "frames")
 """Two videos of one name, and a folder of frames."""
-ANSWERED = 24
+ANSWERED = 12
 
 
 class StoppedError(Exception):
@@ -53,7 +51,7 @@ def made(tmp_path_factory):
     for seed, video in enumerate(VIDEOS):
         write_video(place / video, pan(seed))
     write_model(place / "start")
-    adapt(place, *VIDEOS)
+    adapt(place, *VIDEOS, source="rendered-streets")
     return place, Path(shutil.copytree(place, place.with_name(".copy")))
 
 
@@ -66,13 +64,33 @@ def here(made):
     return Path(shutil.copytree(copy, place))
 
 
-@pytest.fixture(params=["with checksums", "without"])
+@pytest.fixture(params=["as it is", "of 0.8.0", "of 0.3.0"])
 def age(request):
-    """A function that leaves a result as it is, or rewrites it in the formats without checksums and pictures."""
-    return (lambda place: None) if request.param == "with checksums" else in_first_formats
+    """A function that leaves a result as it is, or rewrites it as an earlier release has stored it."""
+    return {"as it is": lambda place: None, "of 0.8.0": in_work_folder, "of 0.3.0": in_first_formats}[request.param]
+
+
+def in_work_folder(place):
+    """Move the stages' outputs into .work, and remove the project."""
+    out = place / "adapted"
+    known = read_json(out / ".work/videos.json")
+    paths, contents, _ = zip(*known["videos"], strict=True)
+    for name in ("footage", "teacher", "labels", "cache"):
+        part(out, name).rename(out / ".work" / name)
+    for name in ("source_model", "paths.yaml"):
+        (out / name).rename(out / ".work" / name)
+    for name in ("artifacts", "flows", "stages", "tasks", ".dvc", ".git"):
+        shutil.rmtree(out / name)
+    for name in ("dvc.yaml", "prefect.yaml", ".gitignore", ".dvcignore", ".crossfade.json", ".work/videos.json"):
+        (out / name).unlink()
+    inputs = {"options": {"rate": known["rate"]}, "contents": contents, "files": [[Path(each).name] for each in paths]}
+    (out / ".work/footage/inputs.json").write_text(json.dumps({"inputs": inputs, "done": True}))
+    (out / ".work/footage/videos.json").write_text(json.dumps({"paths": paths}))
 
 
 def in_first_formats(place):
+    """Also take away checksums, the pictures of answers, params.yaml, and all but the typed paths of the videos."""
+    in_work_folder(place)
     out = place / "adapted"
 
     def rewrite(file, change):
@@ -86,28 +104,17 @@ def in_first_formats(place):
         inputs["options"]["videos"] = [str(place / video) for video in VIDEOS]
         return note | {"inputs": inputs}
 
-    known = teacher_inputs(out / ".work/teacher")
+    known = teacher_inputs(out / ".work/teacher") | {"classes": read_json(out / "model.json")["classes"]}
     rewrite(out / ".work/teacher/inputs.json", lambda note: note | {"inputs": known})
     rewrite(out / ".work/labels/inputs.json", lambda note: note | {"inputs": {"teacher": known}})
     for note in out.glob(".work/*/inputs.json"):
         rewrite(note, lambda content: without(content, "format", "files"))
     rewrite(out / ".work/footage/inputs.json", footage)
-    for name in ("footage/videos.json", "history.json"):
-        (out / ".work" / name).unlink()
-    name = Predictions.load(out / "predictions.npz").id_by_paths
-    arrays = dict(np.load(out / "predictions.npz"))
-    arrays["about"] = json.dumps(without(json.loads(str(arrays["about"])), "format", "contents", "former_id"))
-    small = [cv2.resize(each, (8, 8), interpolation=cv2.INTER_AREA) for each in arrays["thumbnails"]]
-    np.savez(out / "predictions.npz", **arrays | {"thumbnails": np.stack([small] * 3, -1)})
-    rewrite(out / "report.json", lambda report: without(report, "format", "checksums") | {"predictions": name})
+    for name in (".work/footage/videos.json", ".work/history.json", "params.yaml"):
+        (out / name).unlink()
     if (out / "answers.json").exists():
-        entries = [without(each, "picture") | {"review": name} for each in read_json(out / "answers.json")["answers"]]
+        entries = [without(each, "picture") | {"review": "a"} for each in read_json(out / "answers.json")["answers"]]
         (out / "answers.json").write_text(json.dumps({"format": 1, "answers": entries}))
-
-
-def outdated(age):
-    """The steps whose inputs an earlier version has noted in other words, so that they are done again."""
-    return {"teacher", "labels"} if age is in_first_formats else set()
 
 
 def finished(place):
@@ -125,22 +132,28 @@ def redone(place, *videos, **options):
 def taught(place, monkeypatch, *videos):
     """Start an adaptation, and return the number of the video and the seconds of each point that its teacher gets."""
 
-    def stop(work, points):
+    def stop(workspace, params, *_, **__):
+        points = located_answers(indexed_pair(workspace, params, "own"), params, "dinov2").labeled.values()
         raise StoppedError(*[(int(p.place[0].name[:3]), p.place[0].frames[p.place[1]].time) for p in points])
 
     with monkeypatch.context() as patch:
-        patch.setattr(Work, "teach", stop)
+        patch.setattr("crossfade.pipeline.in_process.run_stage", stop)
         with pytest.raises(StoppedError) as stopped:
             adapt(place, *(videos or VIDEOS))
     return [*stopped.value.args]
 
 
 def answered(place):
-    """Answer some points, and return the number of the video and the seconds of each."""
-    answer(open_review(place / "adapted"), ANSWERED)
-    paths = [str(place / video) for video in VIDEOS]
-    found = [(paths.index(each.video), each.seconds) for each in read_answers(place / "adapted/answers.json")]
-    assert {number for number, _ in found} == {0, 1, 2}
+    """Answer a point in each held-out frame, and return the number of the video and the seconds of each."""
+    clips, videos = Manifest.load(part(place / "adapted", "footage")), [place / video for video in VIDEOS]
+    answers, found = [], []
+    for frame in ((clip, k) for clip in clips.split("val") for k in range(len(clip.frames))):
+        video, seconds = moment_of(frame, videos)
+        picture = to_text(thumbnail_of(frame, clips))
+        answers.append(Answer(video=video, frame=0, seconds=seconds, x=0.5, y=0.5, label="road", picture=picture))
+        found.append((videos.index(Path(video)), seconds))
+    write_answers(place / "adapted/answers.json", answers)
+    assert (len(found), {number for number, _ in found}) == (ANSWERED, {0, 1, 2})
     return found
 
 
@@ -154,15 +167,22 @@ def truncated(file):
 
 
 DAMAGES = [
-    ({"student/model.safetensors": with_zeros, "footage/train/*.zip": truncated}, {"student", "footage"}),
+    ({"adapted/model.safetensors": with_zeros, "footage/train/*.zip": truncated}, {"adapted", "footage"}),
     ({"labels/0*.png": Path.unlink, "source/train/*.zip": with_zeros}, {"labels", "source"}),
     ({"teacher/teacher.json": truncated, "footage/manifest.parquet": Path.unlink}, {"teacher", "footage"}),
-    ({"teacher/model.safetensors": with_zeros, "student/run.json": truncated}, {"teacher", "student"}),
+    ({"teacher/model.safetensors": with_zeros, "adapted/run.json": truncated}, {"teacher", "adapted"}),
     (
         {
-            **dict.fromkeys(["labels/labels.json", "footage/selection.json", ".footage.files.json"], truncated),
             **dict.fromkeys(
-                ["optical_flow/footage/index.json", "optical_flow/footage/*/*", "cache/features/*"], with_zeros
+                ["labels/labels.json", "footage/selection.json", "footage/../.footage.files.json"], truncated
+            ),
+            **dict.fromkeys(
+                [
+                    "footage/../../optical_flow/footage/index.json",
+                    "footage/../../optical_flow/footage/*/*",
+                    "cache/features/*",
+                ],
+                with_zeros,
             ),
         },
         {"labels", "footage"},
@@ -171,25 +191,29 @@ DAMAGES = [
 
 
 @pytest.mark.parametrize(("damages", "expected"), DAMAGES)
-def test_a_damaged_step_is_done_again_and_gives_the_same_model(here, age, damages, expected):
+def test_a_damaged_step_is_done_again_and_gives_the_same_model(here, damages, expected):
     weights = (here / "adapted/model.safetensors").read_bytes()
-    age(here)
     for pattern, damage in damages.items():
-        damage(min(here.glob(f"adapted/.work/{pattern}")))
-    assert redone(here) | {"footage"} == expected | {"footage"} | outdated(age)
+        step, _, files = pattern.partition("/")
+        damage(min(part(here / "adapted", step).glob(files)))
+    assert redone(here) | {"footage"} == expected | {"footage"}
     assert (here / "adapted/model.safetensors").read_bytes() == weights
 
 
-def test_a_move_repeats_no_step_and_the_videos_are_found_beside_the_result(here, age, monkeypatch):
+def test_a_move_repeats_no_step(here):
+    assert redone(here.rename(here.with_name("there"))) == set()
+
+
+def test_after_a_move_the_videos_are_found_beside_the_result(here, age, monkeypatch):
     points, picked = answered(here), pick_frames(here / "adapted", 12)
+    weights = (here / "adapted/model.safetensors").read_bytes()
     age(here)
     there = here.rename(here.with_name("there"))
-    review = open_review(there / "adapted")
-    assert (len(review.answers()), len(read_pictures(review.predictions, there / "adapted"))) == (ANSWERED, 3)
     assert pick_frames(there / "adapted", 12) == [(there / video.relative_to(here), k) for video, k in picked]
     assert taught(there, monkeypatch) == points
     (there / "adapted/answers.json").unlink()
-    assert redone(there) == outdated(age)
+    adapt(there, *VIDEOS)
+    assert (there / "adapted/model.safetensors").read_bytes() == weights
 
 
 def test_a_copy_of_a_video_is_the_video_under_any_name_and_in_any_order(here, monkeypatch):
@@ -198,8 +222,6 @@ def test_a_copy_of_a_video_is_the_video_under_any_name_and_in_any_order(here, mo
     for old, new in names.items():
         (here / old).rename(here / new)
     write_video(here / VIDEOS[0], pan(9))
-    review = open_review(here / "adapted")
-    assert len(read_pictures(review.predictions, here / "adapted")) == 3
     assert pick_frames(here / "adapted", 12) == [(here / names[str(v.relative_to(here))], k) for v, k in picked]
     assert taught(here, monkeypatch, *reversed(names.values())) == [(2 - number, time) for number, time in points]
 
@@ -219,7 +241,7 @@ def test_answers_about_a_replaced_video_stay_and_teach_again_when_it_is_back(her
         in caplog.text
     )
     unknown, answers = (
-        read_json(here / "adapted/.work/labels/labels.json")["unknown"],
+        read_json(part(here / "adapted", "labels") / "labels.json")["unknown"],
         read_answers(here / "adapted/answers.json"),
     )
     expected = [point in others and each.label not in unknown for point, each in zip(points, answers, strict=True)]
@@ -232,8 +254,6 @@ def test_answers_about_a_replaced_video_stay_and_teach_again_when_it_is_back(her
 def test_answers_of_an_earlier_review_get_their_pictures_from_the_clips(here, monkeypatch):
     points = answered(here)
     in_first_formats(here)
-    file = here / "adapted/answers.json"
-    file.write_text(file.read_text().replace(Report.read(here / "adapted").predictions, "earlier"))
     there = here.rename(here.with_name("there"))
     write_video(there / VIDEOS[1], pan(9))
     assert taught(there, monkeypatch) == [point for point in points if point[0] != 1]
@@ -247,7 +267,7 @@ def test_a_video_of_the_same_name_size_and_time_is_not_the_same(here):
             cv2.imwrite(f"{folder}/{k}.bmp", frame[..., ::-1])
             os.utime(f"{folder}/{k}.bmp", (0, 0))
         adapt_footage([str(folder)], here / "other", 3.0, 0, Runtime(device="cpu"), model=str(here / "start"), steps=1)
-        clips = Manifest.load(here / "other/.work/footage")
+        clips = Manifest.load(part(here / "other", "footage"))
         kept.append(thumbnail(clips.image(clips.videos[0].frames[0].image)))
     assert [same_picture(each, thumbnail(pan(1)[0])) for each in kept] == [False, True]
 
@@ -261,9 +281,8 @@ def test_pick_finds_a_teacher_that_has_moved_with_the_result(here):
     assert pick_frames(there / "adapted", 1) == [(there / VIDEOS[0], index)]
 
 
-def test_a_damaged_or_foreign_model_is_not_put_in_use(here, age, capsys):
+def test_a_damaged_or_foreign_model_is_not_put_in_use(here, capsys):
     out = here / "adapted"
-    age(here)
     assert keep_model(out, "source").kept == "source"
     assert keep_model(out, "adapted").kept == "adapted"
     in_use = checksums(out, without=["models"])
@@ -272,22 +291,13 @@ def test_a_damaged_or_foreign_model_is_not_put_in_use(here, age, capsys):
         lambda: write_model(out / "models/source", 1),
     ):
         damage()
-        for words in (["--keep", "source"], [], [str(here / VIDEOS[0]), "--out", str(here / "review")]):
-            assert main(["review", str(out), *words]) == 2
-            assert "not what report.json describes: repeat crossfade adapt" in capsys.readouterr().err
+        assert main(["review", str(out), "--keep", "source"]) == 2
+        assert "not what report.json describes: repeat crossfade adapt" in capsys.readouterr().err
     assert checksums(out, without=["models"]) == in_use
 
 
-def test_predictions_of_another_adaptation_are_not_reviewed(here):
-    old = (here / "adapted/predictions.npz").read_bytes()
-    adapt(here, VIDEOS[0], steps=2)
-    (here / "adapted/predictions.npz").write_bytes(old)
-    with pytest.raises(UserError, match=r"does not belong to .*report\.json: repeat crossfade adapt"):
-        open_review(here / "adapted")
-
-
 def test_pick_refuses_work_that_is_damaged_or_half_new(here, monkeypatch):
-    label = min(here.glob("adapted/.work/labels/0*.png"))
+    label = min(part(here / "adapted", "labels").glob("0*.png"))
     label.rename(here / "label")
     with pytest.raises(UserError, match=f"{label.name} is damaged, missing or unfinished: repeat crossfade adapt"):
         write_picked(here / "adapted", 1, here / "picked")

@@ -8,9 +8,10 @@ import pytest
 from helpers.toy_lines import write_source
 
 from crossfade.data.label_space import load_label_space
+from crossfade.datasets.footage.config import FootageConfig
+from crossfade.datasets.source_folder import source_config
 from crossfade.pipeline.adaptation.adapt import _start
 from crossfade.pipeline.adaptation.label_check import check_labels
-from crossfade.pipeline.adaptation.settings import Given, resolve
 from crossfade.pipeline.adaptation.start import Start
 from crossfade.pipeline.adaptation.write import write_models
 from crossfade.pipeline.config.students import LITE
@@ -27,7 +28,7 @@ def test_names_that_a_street_has_too_stay_the_classes(tmp_path, classes):
     (tmp_path / "classes.txt").write_text("\n".join(classes))
     start = Start.of(None, {}, LITE, tmp_path, has_source=True)
     assert start.space.classes == classes
-    assert (start.model is not None) == (classes == STREET)
+    assert start.model is None
 
 
 def test_an_export_of_people_gets_a_background(tmp_path, capsys):
@@ -41,7 +42,7 @@ def test_an_export_of_people_gets_a_background(tmp_path, capsys):
     (root / "annotations.json").write_text(json.dumps(export))
     start = Start.of(None, {}, None, root, has_source=True)
     assert start.space.classes == ("background", "person")
-    check_labels(resolve(Given(["a.mp4"], start, (48, 64), source=root)), None, tmp_path / "sheet.png")
+    check_labels(start, FootageConfig(videos="a.mp4"), source_config([root]), tmp_path / "sheet.png")
     assert "classes in 1 checked label: person (1" in capsys.readouterr().out
 
 

@@ -48,7 +48,7 @@ def test_a_model_of_transformers_is_adapted_by_the_command(place):
     assert {path.name for path in place.glob("mine/*")} < {path.name for path in place.glob("adapted/*")}
     text = (place / "adapted/index.html").read_text()
     assert "It does not know lane marking, which the source model has labeled." in text
-    assert "No source was mixed in" in text  # the towns would teach it that lane markings are road
+    assert "No source was mixed in" in text
     assert adapted.steady
 
 
@@ -82,7 +82,8 @@ def test_the_example_adapts_a_module(place):
     assert doctest.DocTestRunner().run(example, clear_globs=False).failed == 0
     assert isinstance(example.globs["adapted"].model, nn.Sequential)
     names = {"before_after.mp4", "differences.png", "first_look.png", "index.html", "model.safetensors"}
-    names |= {"models", "params.yaml", "predictions.npz", "report.json", "settings.yaml", "teacher_preview.jpg"}
+    names |= {"models", "params.yaml", "report.json", "settings.yaml", "teacher_preview.jpg"}
+    names |= {"artifacts", "dvc.yaml", "flows", "paths.yaml", "prefect.yaml", "source_model", "stages", "tasks"}
     assert {path.name for path in place.glob("adapted/[!.]*")} == names
 
 

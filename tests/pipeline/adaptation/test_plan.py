@@ -1,54 +1,96 @@
-"""The settings of `crossfade adapt` for each kind of start."""
+"""What the planner writes for each kind of start."""
 
 from dataclasses import replace
+from pathlib import Path
 from types import SimpleNamespace
 
+import numpy as np
 import pytest
 import yaml
 from helpers import toy_lines
 
 import crossfade as cf
 from crossfade.core.errors import UserError
+from crossfade.datasets.footage.config import FootageConfig
+from crossfade.datasets.source_folder import source_config
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
-from crossfade.pipeline.adaptation.params import write_settings
-from crossfade.pipeline.adaptation.settings import Given, resolve, size_notes, with_final_steps
+from crossfade.models.third_party import write_start
+from crossfade.pipeline.adaptation.given import Given
+from crossfade.pipeline.adaptation.plan import make_plan
+from crossfade.pipeline.adaptation.project import write_settings
 from crossfade.pipeline.adaptation.start import Start
-from crossfade.pipeline.config.presets import resolved_network
+from crossfade.pipeline.config.schema import check_params
 from crossfade.teachers.foundation_options import FoundationOptions
 
 pytestmark = pytest.mark.slow
 
 
-def settings(model=None, student=None, classes=None, size=None, shape=(480, 640), **options):
-    start = Start.of(model, {"classes": classes, "size": size}, student, None)
-    return resolve(Given(["drive.mp4"], start, start.given.size if start.given else shape, **options))
+@pytest.fixture(autouse=True)
+def here(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    toy_lines.write_source(Path("sim"), (48, 64), count=2)
+
+
+def settings(model=None, student=None, classes=None, size=None, shape=(480, 640), source=False, **options):
+    """Plan, and read the plan as the stages do."""
+    start = Start.of(model, {"classes": classes, "size": size}, student, None, has_source=source)
+    if source:
+        options |= {"source": source_config([Path("sim")]), "source_labels": [np.zeros(shape, np.uint8)]}
+    if start.model is not None:
+        write_start(Path("source_model"), start.model)
+    plan = make_plan(
+        Given(start, FootageConfig(videos="drive.mp4"), start.given.size if start.given else shape, **options)
+    )
+    params = check_params(plan.text, plan.paths)
+    method, training, data = params.recipes["adapted"].method, params.training_of("adapted"), params.data_sets
+    return SimpleNamespace(
+        params=params, method=method, training=training, steps=getattr(method, "steps", training.steps),
+        teacher=params.teachers["dinov2"], footage=data["footage"], source=data.get("source"), size=plan.size,
+        reasons=plan.reasons, distilled=params.continued.get("distilled"), network=params.network_of("adapted"),
+    )  # fmt: skip
 
 
 @pytest.mark.parametrize(
-    ("options", "presets"),
+    ("options", "method", "start", "recipes"),
     [
-        ({}, []),
-        ({"source": "none", "budget": "gpu"}, ["street_with_names", "gpu"]),
-        ({"student": "dinov2-small"}, ["frozen_student", "trained_head"]),
-        ({"classes": ["reef", "fish"]}, ["any_classes", "frozen_student", "target_alone"]),
-        ({"classes": ["reef", "fish"], "student": "lite0"}, ["any_classes", "new_student"]),
-        ({"model": "tiny-random"}, ["other_model"]),
+        ({}, "stcl", "source_model", "adapted"),
+        ({"student": "dinov2-small"}, "frozen_head", "street-dinov2", "adapted"),
+        ({"classes": ["reef", "fish"], "memory": True}, "frozen_head", None, "adapted memory"),
+        ({"classes": ["reef", "fish"], "student": "lite0"}, "stcl", None, "adapted"),
+        (
+            {"classes": ["reef", "fish"], "source": True, "distill": True},
+            "mean_teacher",
+            None,
+            "control adapted distilled",
+        ),
     ],
 )
-def test_the_file_names_the_presets_and_shows_defaults_too(options, presets, tmp_path):
-    write_settings(tmp_path / "settings.yaml", settings(**options))
-    shown = yaml.safe_load((tmp_path / "settings.yaml").read_text())
-    assert shown["presets"] == presets
-    assert shown["teacher"]["regions"] == ("sam2.1-tiny" if "any_classes" in presets else None)
+def test_each_start_gets_its_recipe_and_the_settings_show_defaults_too(options, method, start, recipes):
+    plan = settings(**options)
+    assert (plan.method.name, plan.network.start, plan.params.recipe_names) == (method, start, recipes.split())
+    assert len(plan.params.networks) == 1  # so no stage labels for a network that does not learn
+    write_settings(Path("settings.yaml"), plan.params)
+    shown = yaml.safe_load(Path("settings.yaml").read_text())
+    assert shown["recipes"]["adapted"]["training"]["accumulate"] == 1
+    assert shown["teachers"]["dinov2"]["regions"] == ("sam2.1-tiny" if "classes" in options else None)
+
+
+@pytest.mark.parametrize("source", [False, True])
+@pytest.mark.parametrize("streets", [False, True])
+def test_streets_and_their_models_join_only_if_they_are_named(source, streets):
+    plan = settings(classes=["road", "car", "sky"], source=source, streets=streets)
+    assert (plan.teacher.street_head, plan.network.start is not None) == (streets, streets)
+    assert (plan.teacher.towns > 0, getattr(plan.source, "kind", "") == "street") == (
+        streets and source,
+        streets and not source,
+    )
 
 
 @pytest.mark.parametrize("teacher", ["dinov2-base", "street-lite0", FoundationOptions(frames=7)])
-def test_any_teacher_gets_the_vote_that_suits_the_student_unless_it_brings_one(teacher, tmp_path):
-    toy_lines.write_source(tmp_path, (48, 64), count=2)
-    start = Start.of(None, {"classes": ["reef", "fish"], "size": None}, None, None, has_source=True)
+def test_any_teacher_gets_the_vote_that_suits_the_student_unless_it_brings_one(teacher):
     default, given, own = (
-        resolve(Given(["drive.mp4"], start, (480, 640), source=tmp_path, teacher=each)).teacher.vote
+        settings(classes=["reef", "fish"], source=True, teacher=each).teacher.vote
         for each in (None, teacher, FoundationOptions(vote=None))
     )
     assert "recolored" in default.candidates
@@ -57,7 +99,7 @@ def test_any_teacher_gets_the_vote_that_suits_the_student_unless_it_brings_one(t
 
 def test_more_minutes_bring_more_steps_and_more_labeled_frames():
     found = [settings(minutes=minutes) for minutes in (1, 3, 12)]
-    assert [(each.steps, each.teacher.frames) for each in found] == [(300, 40), (300, 40), (1200, 80)]
+    assert [(each.steps, each.teacher.frames) for each in found] == [(100, 40), (300, 40), (1200, 80)]
 
 
 @pytest.mark.parametrize(("frames", "on_gpu"), [(100, 1200), (1200, 4000), (9000, 8000), (None, 8000)])
@@ -92,13 +134,13 @@ def test_hours_bring_a_frozen_head_more_frames_but_not_more_passes_over_its_patc
 
 
 def test_a_long_training_with_rendered_towns_keeps_less_of_the_source_model():
-    found = map(with_final_steps, (settings(), settings(), settings(source="none")), (300, 1200, 1200))
+    found = settings(streets=True), settings(streets=True, steps=1200), settings(steps=1200)
     assert [each.method.guards.start_share for each in found] == [0.5, 0.25, 0.5]
 
 
 def test_a_gpu_gets_the_same_teacher_and_more_of_everything():
-    large = settings(budget="gpu")
-    assert (large.teacher.encoder, large.teacher.smaller.encoder) == ("dinov2-base", "dinov2-small")
+    large = settings(budget="gpu", streets=True)
+    assert large.teacher.encoder == "dinov2-base"
     assert large.footage.clips > large.teacher.frames >= 200
     assert large.source.splits["train"].videos == large.teacher.source_frames
     assert large.training.steps >= 4 * settings().training.steps
@@ -131,9 +173,9 @@ def test_models_that_cannot_be_adapted_are_refused():
     ("size", "read", "is_said"), [((576, 768), (576, 768), False), ((1080, 1440), (627, 836), True)]
 )
 def test_a_large_size_holds_for_the_stored_frames_and_the_teacher_follows_or_says_so(size, read, is_said):
-    config = settings(classes=["reef", "fish"], size=size)
+    config = settings(classes=["reef", "fish"], size=size, shape=size)
     assert (config.footage.height, config.teacher.size) == (size[0], read)
-    assert any("the teacher reads frames at" in note for note in size_notes(config, size)) == is_said
+    assert any("the teacher reads frames at" in note for note in config.reasons) == is_said
 
 
 def test_from_names_the_student_reads_small_frames_with_fewer_pixels_than_its_teacher_unless_a_size_is_given():
@@ -141,12 +183,14 @@ def test_from_names_the_student_reads_small_frames_with_fewer_pixels_than_its_te
     planned, given = (settings(size=size, **options) for size in (None, (480, 640)))
     assert (planned.size, planned.teacher.size, planned.distilled.size) == ((352, 480), (480, 640), (320, 416))
     assert "480 by 352 pixels, because the frames have at most 320 by 240" in planned.reasons[0]
-    assert (given.size, given.reasons) == ((480, 640), ())
+    assert (given.size, given.reasons) == ((480, 640), [])
 
 
 def test_an_earlier_student_of_small_frames_is_distilled_at_the_same_size_as_a_new_one():
     frozen = VideoNetworkConfig(frame=FrameModelConfig(kind="frozen_vit", encoder="test_vit", pretrained=False))
-    earlier = replace(cf.load_model("tiny-random"), network=build_video_network(frozen, 11), size=(352, 480))
+    tiny = cf.load_model("tiny-random")
+    description = tiny.description | {"model": frozen.model_dump()}
+    earlier = replace(tiny, network=build_video_network(frozen, 11), size=(352, 480), description=description)
     config = settings(earlier, distill=True, opened=[SimpleNamespace(count=9, rate=1.0)])
     assert (config.size, config.distilled.size) == ((352, 480), (320, 416))
 
@@ -157,17 +201,22 @@ def test_upright_frames_among_wide_ones_are_stored_at_the_size_that_is_read():
 
 
 def test_footage_that_is_shrunk_a_lot_gets_a_note():
-    notes = [size_notes(settings(), shape) for shape in ((720, 960), (2160, 2880))]
+    notes = [settings(classes=["reef", "fish"], shape=shape).reasons for shape in ((720, 960), (2160, 2880))]
     assert (notes[0], "give a larger --size, up to 2160 2880" in notes[1][0]) == ([], True)
 
 
-def test_with_a_source_the_minutes_scale_both_trainings_and_a_gpu_trains_a_larger_encoder(tmp_path):
-    start = Start.of(None, {"classes": ["reef", "fish"]}, None, None, has_source=True)
-    given = [
-        Given(["dive.mp4"], start, (480, 640), gpu, tmp_path, minutes=m)
-        for gpu, m in (("laptop", 1), ("laptop", 48), ("gpu", 3))
+def test_with_a_source_the_minutes_scale_all_trainings_and_a_gpu_trains_a_larger_encoder():
+    cases = ("laptop", 1), ("laptop", 48), ("gpu", 3)
+    plans = [settings(classes=["reef", "fish"], source=True, budget=budget, minutes=m) for budget, m in cases]
+    found = [
+        (
+            each.steps,
+            each.network.pretraining.training.steps,
+            each.params.training_of("control").steps,
+            each.source.frames,
+        )
+        for each in plans
     ]
-    found = [(each.steps, each.pretraining.training.steps, each.source.frames) for each in map(resolve, given)]
-    assert found == [(80, 80, 1000), (3840, 3840, 15_360), (4000, 4000, 64_000)]
-    encoders = [resolved_network(each.detail.network)["encoder"] for each in given[1:]]
+    assert found == [(80, 80, 160, 1000), (3840, 3840, 7680, 15_360), (4000, 4000, 8000, 64_000)]
+    encoders = [each.network.arguments["encoder"] for each in plans[1:]]
     assert encoders == ["vit_small_patch14_dinov2", "vit_base_patch14_dinov2"]
