@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from operator import gt
 from typing import Self
 
-from pydantic import PositiveInt, model_validator
+from pydantic import Field, PositiveInt, model_validator
 
 from crossfade.core.validation import Section
 from crossfade.data.dataset import Domain
@@ -22,12 +22,17 @@ class EvaluationConfig(Section):
         stride: [rows, columns] between windows; logits are averaged where they overlap. None means no overlap.
         averaging: test-time augmentation (scales and flips); see AveragingConfig.
         every_class: whether the mean IoU is over all classes, also those that the label space does not score.
+        domain_gap: whether to measure how far apart source and target lie in each model's features, which can take
+            minutes for a large network on a CPU. Changing it trains nothing again.
     """
 
     window: tuple[PositiveInt, PositiveInt] | None = None
     stride: tuple[PositiveInt, PositiveInt] | None = None
     averaging: AveragingConfig = ONCE
     every_class: bool = False
+    domain_gap: bool = Field(
+        default=True, exclude=True
+    )  # trainings record their pair, but do not depend on this
 
     @model_validator(mode="after")
     def _check_stride(self) -> Self:

@@ -36,6 +36,10 @@ from crossfade.models.video_network import VideoNetwork
 WARM_UP = 3
 """Number of initial frames that are excluded from the timing."""
 EXACT = "exact"
+REFERENCE = "source model"
+"""The caption of the reference network."""
+VIDEO_RATE = 8.0
+"""Frames per second of the side-by-side video."""
 
 Between = tuple[OpticalFlow | None, OpticalFlow | None]
 """The backward and forward optical flow between a frame and the previous one; each is None if unknown."""
@@ -46,18 +50,15 @@ class Options:
     """What an evaluation shows besides the metrics.
 
     Attributes:
+        recipe: caption of the evaluated network.
         strips: number of frames that are shown side by side with their label and predictions.
         clip_frames: number of frames of the side-by-side video.
-        reference: caption of the reference network.
-        rate: frames per second of the side-by-side video.
         title: of the progress bar; empty: none is drawn.
     """
 
     recipe: str = "prediction"
     strips: int = 4
     clip_frames: int = 24
-    reference: str = "source_only"
-    rate: float = 8.0
     title: str = ""
 
 
@@ -82,7 +83,7 @@ def evaluate(
         domain: the target of a pair, with its splits set to the evaluation split. An `EvaluationDomain` says which
             classes are scored and whether inference uses sliding windows instead of whole frames.
         checkpoint: {"which": …, "rule": …}: which weights these are, and by which rule they were chosen.
-        reference: a second network, shown beside the first in strips and video (source-only).
+        reference: a second network, shown beside the first in strips and video.
         steady: blend the first network's probabilities along optical flow (`SteadyStream`); its time includes that.
 
     Returns:
@@ -126,7 +127,7 @@ def evaluate(
         classes=tuple(space.classes),
         strips=pictures.strips,
         clip=pictures.clip,
-        rate=options.rate,
+        rate=VIDEO_RATE,
         by_frame=by_frame,
     )
 
@@ -138,7 +139,7 @@ def _sample_writer(domain: Domain, options: Options, with_reference: bool) -> Sa
     return SampleWriter(
         colors=domain.label_space.overlay_colors,
         recipe=options.recipe,
-        reference=options.reference if with_reference else None,
+        reference=REFERENCE if with_reference else None,
         picks=frozenset(spread_evenly(labeled or range(len(frames)), options.strips)),
         clip_frames=options.clip_frames,
         labeled=bool(labeled),

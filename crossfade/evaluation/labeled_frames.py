@@ -18,7 +18,7 @@ from crossfade.datasets.footage.survey import MIN_CUT_CHANGE, THUMBNAIL
 from crossfade.datasets.frames_with_labels import open_labeled
 from crossfade.evaluation.agreement import agreement, classes_in, describe_contradictions, predictions_by_id
 from crossfade.evaluation.label_mapping import MAPPING_ADVICE, guess_table, scored_space
-from crossfade.inference.predict import FOLDER_RATE
+from crossfade.inference.outputs.overlay import FOLDER_RATE
 from crossfade.labels.classes.class_list import find_classes, find_classes_beside
 from crossfade.labels.classes.id_table import IdTable, binary_table, read_table
 from crossfade.labels.masks.reader import LabelReader

@@ -33,7 +33,7 @@ from crossfade.data.manifest import Frame
 from crossfade.evaluation.changes import COMPARED_FRAMES, Changes, describe, mean_consistency
 from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import with_distances
-from crossfade.evaluation.labeled_frames import LabeledFrames, find_labeled_frames
+from crossfade.evaluation.labeled_frames import LabeledFrames
 from crossfade.evaluation.metrics.domain_gap import FOLDS, CategoryFeatures, domain_gap
 from crossfade.evaluation.metrics.numbers import NUMBERS
 from crossfade.evaluation.result import DIFFERENCES, Evaluation
@@ -84,8 +84,8 @@ def score(
 ) -> str:
     """Evaluate a recipe's model on the pair's evaluation split, and return a summary, with any findings about classes.
 
-    The sample frames and the video also show the source model of the same network and seed. With `keep`, an
-    evaluation of the same two models on the same data is reused.
+    The sample frames and the video of an adapted model also show the source model of the same network and seed. With
+    `keep`, an evaluation of the same two models on the same data is reused.
     """
     folder = workspace.model(pair_name, recipe, seed)
     metrics_file, pictures = workspace.metrics(pair_name, recipe, seed), workspace.evaluation(pair_name, recipe, seed)
@@ -107,10 +107,12 @@ def score(
     start = workspace.pretrained(pair_name, run["network"], seed)
     read = [folder / "run.json", start / DESCRIPTION, *(workspace.side(pair_name, side) for side in pair.sides)]
     inputs = [*(sha256(file) for file in read if file.is_file()), pair.config.model_dump(mode="json"), TRAINED_BY]
+    inputs.append(pair.config.evaluation.domain_gap)
     if (known := read_note(pictures / SCORED) if keep else None) and known["inputs"] == inputs:
         metrics = known["metrics"]
     else:
-        result, changes = _scored(pair, recipe, folder, start, choose_device(device))
+        is_control = params.recipe(recipe).method.is_source_only
+        result, changes = _scored(pair, recipe, folder, start, is_control, choose_device(device))
         result.save(pictures)
         if changes is not None:
             changes.save(pictures)
@@ -145,7 +147,7 @@ def _tradeoff(pair: DomainPair, folder: Path, device: str) -> list[str]:
     if (start := _recipe_of(run).get("start")) is None:
         return []
     large = pair.workspace.model(pair.name, start, run["seed"])
-    if not large.is_dir():  # on a cluster, if the project's dvc.yaml does not list it among this stage's `deps`
+    if not large.is_dir():  # a job on a cluster gets only its stage's `deps`
         return []
     if read_run(large).get("network") == run["network"]:
         return []
@@ -154,18 +156,20 @@ def _tradeoff(pair: DomainPair, folder: Path, device: str) -> list[str]:
 
 
 def _scored(
-    pair: DomainPair, recipe: str, folder: Path, start: Path, device: torch.device
+    pair: DomainPair, recipe: str, folder: Path, start: Path, is_control: bool, device: torch.device
 ) -> tuple[Evaluation, Changes | None]:
-    """Evaluate the model in a folder beside the one that it has started from, unless that has learned nothing."""
+    """Evaluate the model in a folder beside the one that it has started from, unless that has learned nothing.
+
+    A network that a recipe states in place has no such start. The pictures of a control show it alone.
+    """
     model, run = load_model(folder, pair.label_space), read_run(folder)
-    reference = None if is_untrained(start) else load_model(start, pair.label_space)
-    # The recipe `source_only` is its own source model, but not that of a recipe with another network.
-    options = Options(recipe=recipe) if recipe == Options.reference else Options(recipe, reference="source model")
-    options = replace(options, title=f"evaluate {recipe}")
-    shown = None if reference is None else reference.network
+    reference = load_model(start, pair.label_space) if start.is_dir() and not is_untrained(start) else None
+    options = Options(recipe, title=f"evaluate {recipe}")
+    shown = None if reference is None or is_control else reference.network
     domain = pair.evaluation.at(model.size) if _recipe_of(run).get("size") else pair.evaluation
     result = _evaluate_network(model, model.network, domain, device, shown, options)
-    gap, features = measure_gaps(pair, reference, model, device) if pair.source and reference else ({}, {})
+    has_gap = pair.config.evaluation.domain_gap and pair.source is not None
+    gap, features = measure_gaps(pair, reference, model, device) if has_gap and reference else ({}, {})
     facts = {"network": run["network"], "domain_gap": gap, "code": {"trained": run.get("code"), "scored": TRAINED_BY}}
     changes = None if result.metrics["frames"] else _changes(pair, reference, model, device)
     if changes is not None:
@@ -219,30 +223,14 @@ def score_folder(
     return score_model(model.with_steady(steady), domain, choose_device(device))
 
 
-def score_frames(
-    models: Sequence[Model],
-    frames: Sequence[str],
-    labels: Path,
-    table: str | None = None,
-    device: str | None = None,
-    steady: bool | None = None,
-) -> tuple[list[Evaluation], LabeledFrames]:
+def score_labeled(
+    models: Sequence[Model], found: LabeledFrames, device: str | None = None, steady: bool | None = None
+) -> list[Evaluation]:
     """Evaluate models on the user's labeled frames, each at the input size that `crossfade predict` uses.
-
-    All models are evaluated on the same classes, onto which their own classes are mapped. The other arguments and the
-    errors are those of `find_labeled_frames`, whose result is returned as well.
 
     `steady` turns temporal smoothing on or off, as in `Model.with_steady`. If it is given, or any model uses smoothing,
     temporal consistency is measured for all models.
     """
-    found = find_labeled_frames(frames, labels, table, models)
-    return score_labeled(models, found, device, steady), found
-
-
-def score_labeled(
-    models: Sequence[Model], found: LabeledFrames, device: str | None = None, steady: bool | None = None
-) -> list[Evaluation]:
-    """Evaluate models on the labeled frames `found`; `steady` turns temporal smoothing on or off."""
     chosen = choose_device(device)
     optical_flow = "dis" if steady is not None or any(model.steady for model in models) else None
     results = []
@@ -407,8 +395,7 @@ def _embed_frames(
 def record_changes(tracker: Tracker, changes: Changes, folder: Path) -> None:
     """Log the measures of each class, and the picture that `Changes.save` has written into a folder."""
     if (consistency := mean_consistency(changes.classes)) is not None:
-        names = "eval/scale_consistency", "eval/steadiness"  # the second one is released
-        tracker.metrics(dict.fromkeys(names, consistency.after))
+        tracker.metrics({"eval/scale_consistency": consistency.after})
     columns = "class", "findings", "source", "area_before", "area_after", "steadiness_before", "steadiness_after"
     rows = [
         (c.name, ", ".join(c.findings()), c.source, *c.shares, *(c.steadiness or (None, None))) for c in changes.classes

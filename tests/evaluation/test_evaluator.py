@@ -177,9 +177,9 @@ def test_strips_and_video_show_both_networks(tmp_path):
     evaluation = evaluate(reader(), domain, checkpoint=LAST, reference=reader(wrong=(1, 0, 2, 3)), options=options)
     assert [strip.name for strip in evaluation.strips] == ["val/a/2", "val/a/6"]
     panels = evaluation.strips[0].panels
-    assert list(panels) == ["frame", "truth", "source_only", "stcl"]
+    assert list(panels) == ["frame", "truth", "source model", "stcl"]
     assert panels["stcl"][40, 40].tolist() == COLORS[0].tolist()
-    assert panels["source_only"][40, 40].tolist() == COLORS[1].tolist()
+    assert panels["source model"][40, 40].tolist() == COLORS[1].tolist()
     assert len(evaluation.clip) == 5
     evaluation.save(tmp_path / "out")
     index = json.loads((tmp_path / "out" / "index.json").read_text())

@@ -111,6 +111,11 @@ class Comparison:
         return next((recipe for recipe in self.recipes if recipe.name == name), None)
 
     @property
+    def baselines(self) -> set[str]:
+        """Return the names of the recipes that learn from the source alone, each of which is its own control."""
+        return {BASELINE, *(name for name, control in self.controls.items() if name == control)}
+
+    @property
     def classes(self) -> list[str]:
         """Return the class names in the label space's order; the list is empty without results."""
         return list(self.recipes[0].first["iou"]) if self.recipes else []

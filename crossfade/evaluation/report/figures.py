@@ -39,10 +39,10 @@ DOMAINS = ("source", "target")
 
 
 def color_of(comparison: Comparison) -> dict[str, str]:
-    """Assign each recipe the color that it has in all figures: gray for the baseline, dark for the oracle."""
-    contenders = [r.name for r in comparison.recipes if r.name not in (BASELINE, ORACLE)]
+    """Assign each recipe the color that it has in all figures: gray for a baseline, dark for the oracle."""
+    contenders = [r.name for r in comparison.recipes if r.name not in (*comparison.baselines, ORACLE)]
     colors = {name: PALETTE[k % len(PALETTE)] for k, name in enumerate(contenders)}
-    return {BASELINE: GRAY, ORACLE: INK, **colors}
+    return dict.fromkeys(comparison.baselines, GRAY) | {ORACLE: INK} | colors
 
 
 def miou_figure(comparison: Comparison) -> "Figure":

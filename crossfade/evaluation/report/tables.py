@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from crossfade.evaluation.metrics.base import Number, TableName
 from crossfade.evaluation.metrics.numbers import NUMBERS
-from crossfade.evaluation.report.comparison import BASELINE, MIN_GAP, ORACLE, Comparison, Recipe, Value
+from crossfade.evaluation.report.comparison import MIN_GAP, ORACLE, Comparison, Recipe, Value
 from crossfade.labels.matches import counted
 
 
@@ -247,7 +247,8 @@ def score_notes(comparison: Comparison) -> list[str]:
         absent = [name for name in comparison.classes if not any(recipe.iou(name).seeds for recipe in recipes)]
         lacking = f", and leaves out what their labels lack: {', '.join(absent)}" if absent else ""
         notes.append(f"The mIoU is that of {counted(frames, 'labeled frame')}{lacking}.")
-    alone = [r.name for r in recipes if r.name != BASELINE and r not in controls and not comparison.control(r)]
+    others = [r for r in recipes if r.name not in comparison.baselines and r not in controls]
+    alone = [r.name for r in others if not comparison.control(r)]
     above = [
         f"`{base.name}` for {', '.join(r.name for r in recipes if comparison.control(r) is base)}" for base in controls
     ]

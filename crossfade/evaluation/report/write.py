@@ -15,7 +15,7 @@ from crossfade.core.files import atomic_folder, read_json, write_png
 from crossfade.data import visualization
 from crossfade.data.label_space import LabelSpace
 from crossfade.evaluation.metrics.numbers import NUMBERS
-from crossfade.evaluation.report.comparison import BASELINE, ORACLE, Comparison, Recipe, Value
+from crossfade.evaluation.report.comparison import ORACLE, Comparison, Recipe, Value
 from crossfade.evaluation.report.details import GAP_FIGURE
 from crossfade.evaluation.report.figures import gap_figure, read_clouds, save_figure, write_figures
 from crossfade.evaluation.report.markdown import markdown
@@ -156,7 +156,7 @@ def _copy_videos(comparison: Comparison, folders: dict[str, Path], target: Path)
     ranked = sorted(comparison.recipes, key=lambda r: -(r.miou.mean if r.miou.seeds else 0.0))
     found = {r.name: folders[r.name] / "side_by_side.mp4" for r in ranked}
     found = {name: path for name, path in found.items() if path.is_file()}
-    wanted = [name for name in found if name not in (BASELINE, ORACLE)] or list(found)
+    wanted = [name for name in found if name not in (*comparison.baselines, ORACLE)] or list(found)
     target.mkdir()
     return {name: Path(shutil.copyfile(found[name], target / f"{name}.mp4")) for name in wanted}
 

@@ -16,6 +16,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, final
@@ -192,7 +193,12 @@ def open_tracker(experiment: str, run_name: str, run_id: str | None = None, memo
     """
     if not is_on("CROSSFADE_TRACKING", default=True) or os.environ.get("RANK", "0") != "0":
         return NoTracker()
-    if find_spec("mlflow") is None:
-        _log.warning("mlflow is not installed, so the run is not recorded: pip install 'crossfade[pipeline]'")
-        return NoTracker()
-    return MlflowTracker(tracking_uri(), experiment, run_name, run_id, memo)
+    return MlflowTracker(tracking_uri(), experiment, run_name, run_id, memo) if _has_mlflow() else NoTracker()
+
+
+@cache
+def _has_mlflow() -> bool:
+    """Tell whether mlflow is installed; a process that runs many stages says only once that it is not."""
+    if not (is_installed := find_spec("mlflow") is not None):
+        _log.warning("mlflow is not installed, so runs are not recorded: pip install 'crossfade[pipeline]'")
+    return is_installed

@@ -11,7 +11,7 @@ import torch
 from crossfade.core.device import device_name
 from crossfade.core.files import read_json, write_json
 from crossfade.core.versions import TRAINED_BY
-from crossfade.training.tracking.origin import git_revision as git_revision
+from crossfade.training.tracking.origin import git_revision
 
 LIBRARIES = ("torch", "torchvision", "timm", "kornia", "numpy", "opencv-python-headless", "accelerate")
 
