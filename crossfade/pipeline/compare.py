@@ -43,10 +43,10 @@ def _control(params: Params, recipe: Recipe) -> str | None:
     if named := recipe.control or (params.start_of(recipe) or recipe).control:
         return named
     peers = [name for name, other in params.recipes.items() if other.network == recipe.network]
-    return BASELINE if BASELINE in peers else next((n for n in peers if _is_unadapted(params.recipes[n])), None)
+    return BASELINE if BASELINE in peers else next((n for n in peers if is_unadapted(params.recipes[n])), None)
 
 
-def _is_unadapted(recipe: Recipe) -> bool:
+def is_unadapted(recipe: Recipe) -> bool:
     """Return whether a recipe learns from the source alone."""
     return recipe.method.is_source_only and recipe.train_labels is None and not recipe.fine_tuning
 

@@ -44,6 +44,7 @@ from crossfade.models.losses.alignment import class_centroids
 from crossfade.models.starting_weights import with_classes
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.compare import is_unadapted
 from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.oracle import SEEN, unseen_by
@@ -111,7 +112,7 @@ def score(
     if (known := read_note(pictures / SCORED) if keep else None) and known["inputs"] == inputs:
         metrics = known["metrics"]
     else:
-        is_control = params.recipe(recipe).method.is_source_only
+        is_control = is_unadapted(params.recipe(recipe))
         result, changes = _scored(pair, recipe, folder, start, is_control, choose_device(device))
         result.save(pictures)
         if changes is not None:

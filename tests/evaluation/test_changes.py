@@ -1,6 +1,8 @@
 """What is said about each class without labels, and that a project says it too."""
 
+import sys
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -14,12 +16,14 @@ import crossfade as cf
 from crossfade.core.files import read_json
 from crossfade.evaluation import changes
 from crossfade.evaluation.changes import ClassChange, describe, mean_consistency, measure_classes
+from crossfade.evaluation.report.figures import GRAY, color_of
 from crossfade.pipeline import evaluate
-from crossfade.pipeline.compare import compare_pair
+from crossfade.pipeline.compare import compare_pair, read_comparison
 from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
+from crossfade.training.tracking import mlflow
 from crossfade.training.tracking.base import NoTracker
 
 
@@ -74,6 +78,38 @@ def test_a_project_without_labels_reports_its_classes(tmp_path, monkeypatch):
     assert all(sentence in said and sentence in page for sentence in changes["findings"])
     assert "Frames with the masks of adabn" in page
     assert "train_labels" in (report / "comparison.txt").read_text()
+
+
+def test_a_control_and_an_adapted_model_are_compared_without_labels_or_the_extra_pipeline(
+    tmp_path, monkeypatch, caplog
+):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("CROSSFADE_TRACKING", "on")
+    for name in ("mlflow", "dvc", "prefect"):
+        monkeypatch.setitem(sys.modules, name, None)
+    monkeypatch.setattr(mlflow, "_has_mlflow", cache(mlflow._has_mlflow.__wrapped__))
+    monkeypatch.setattr(evaluate, "measure_gaps", lambda *_: pytest.fail("the domain gap was measured"))
+    write_video("drive.mp4", pan(0))
+    sections = PARAMS | {
+        "data_sets": PARAMS["data_sets"] | {"camera": {"kind": "footage", "clip_frames": 4}},
+        "recipes": {
+            "adapted": {"network": "tiny", "method": {"name": "adabn", "batch_norm": {"batches": 1}}},
+            "control": {"network": "tiny", "method": {"name": "supervised"}},
+        },
+    }
+    paths, place = {"camera": {"videos": [str(tmp_path / "drive.mp4")]}}, Workspace(tmp_path)
+    with_gap = check_params(yaml.safe_dump(sections), paths)
+    sections["pairs"] = {"town": PARAMS["pairs"]["town"] | {"evaluation": {"domain_gap": False}}}
+    params = check_params(yaml.safe_dump(sections), paths)
+    assert params.pairs["town"].model_dump() == with_gap.pairs["town"].model_dump()  # which trainings record
+    for recipe, panels in (("adapted", ["frame", "source model", "adapted"]), ("control", ["frame", "control"])):
+        train_recipe(place, params, "town", recipe, 0, Runtime(device="cpu"))
+        assert "no labels" in evaluate.score(place, params, "town", recipe, 0, "cpu")
+        assert [*read_json(place.evaluation("town", recipe, 0) / "index.json")["strips"][0]["panels"]] == panels
+    report = compare_pair(place, params, "town")
+    assert [video.name for video in (report / "videos").iterdir()] == ["adapted.mp4"]
+    assert color_of(read_comparison(place, params, "town"))["control"] == GRAY
+    assert caplog.text.count("mlflow is not installed") == 1
 
 
 @pytest.mark.parametrize(("in_training", "said"), [(1, []), (0, ["Hardly found: boat (0.0%)."])])

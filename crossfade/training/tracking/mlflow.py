@@ -26,13 +26,12 @@ import numpy as np
 from crossfade.core.environment import is_on
 from crossfade.core.files import atomic_path, png_bytes
 from crossfade.training.tracking.base import NoTracker, Status, Tracker, flattened
-from crossfade.training.tracking.database import DATABASE, tracking_uri
+from crossfade.training.tracking.database import tracking_uri
 from crossfade.training.tracking.origin import EXPERIMENT_TAG, origin_tags
 from crossfade.training.tracking.spool import SPOOLS, Spool, new_path, project, spools
 
 _log = logging.getLogger(__name__)
 
-DEFAULT_URI = f"sqlite:///{DATABASE}"
 
 UPLOAD_WAIT_SECONDS = 20.0
 """Seconds to wait at the end of a run for the remaining entries to be uploaded."""

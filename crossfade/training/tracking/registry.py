@@ -1,7 +1,6 @@
 """Register models in MLflow, download them, and manage their aliases."""
 
 import atexit
-import os
 from collections.abc import Sequence
 from importlib.util import find_spec
 from pathlib import Path
@@ -9,8 +8,8 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from crossfade.core.errors import UserError, first_line
+from crossfade.training.tracking.database import tracking_uri
 from crossfade.training.tracking.entries import PROVISIONAL_NAME_TAG
-from crossfade.training.tracking.mlflow import DEFAULT_URI
 from crossfade.training.tracking.model import WEIGHTS_TAG, upload_model
 from crossfade.training.tracking.relocation import follow_project
 from crossfade.training.tracking.send import quiet_environment, time_for_files
@@ -33,7 +32,7 @@ def download_model(address: str) -> Path:
     quiet_environment()
     import mlflow
 
-    uri = os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)
+    uri = tracking_uri()
     copy = TemporaryDirectory(prefix="crossfade-")
     atexit.register(copy.cleanup)
     follow_project(uri)
@@ -55,7 +54,7 @@ def download_model(address: str) -> Path:
 
 def aliases(name: str) -> dict[str, str]:
     """Return the aliases of a registered model, each with its version number."""
-    uri = os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)
+    uri = tracking_uri()
     try:
         return {alias: str(version) for alias, version in _client(uri).get_registered_model(name).aliases.items()}
     except Exception as error:  # those of MLflow and its stores have no common base
@@ -67,7 +66,7 @@ def aliases(name: str) -> dict[str, str]:
 
 def versions(name: str) -> dict[str, dict[str, str]]:
     """Return the tags of each version of a model, the newest last; empty if there is no such model."""
-    uri = os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)
+    uri = tracking_uri()
     try:
         found = _client(uri).search_model_versions(f"name = '{name}'")
     except Exception as error:  # those of MLflow and its stores have no common base
@@ -81,7 +80,7 @@ def register_model(name: str, run: str, folder: Path, frozen: Sequence[str], pla
     `run` is an id or a provisional name, and `frozen` is as in `upload_model`. Raises a UserError if MLflow refuses.
     """
     try:
-        client = _client(os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI))
+        client = _client(tracking_uri())
         experiments = [experiment.experiment_id for experiment in client.search_experiments()]
         conditions = f"attributes.run_id = '{run}'", f"tags.`{PROVISIONAL_NAME_TAG}` = '{run}'"
         found = next((each.info for known in conditions for each in client.search_runs(experiments, known)), None)
@@ -104,7 +103,7 @@ def register_model(name: str, run: str, folder: Path, frozen: Sequence[str], pla
 
 def set_alias(name: str, alias: str, version: str) -> None:
     """Point an alias of a registered model at one of its versions."""
-    _client(os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)).set_registered_model_alias(name, alias, version)
+    _client(tracking_uri()).set_registered_model_alias(name, alias, version)
 
 
 def _needs_signature() -> bool:
