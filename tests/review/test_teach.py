@@ -11,6 +11,7 @@ import pytest
 import torch
 from helpers.browser import open_browser, press, settle, visit
 from helpers.quick_adaptation import make_quick, pan, write_video
+from helpers.small_adaptation import part
 from helpers.tiny_sam import box, regions_of
 from helpers.toy_review import ask
 
@@ -240,13 +241,13 @@ def test_an_answer_that_changes_much_is_told_and_can_be_undone(monkeypatch):
 
 
 def test_finishing_gives_what_the_same_command_gives_also_from_another_folder(monkeypatch, tmp_path, capsys):
-    fitted = Path("adapted/.work/teacher/model.safetensors").stat().st_mtime_ns
+    fitted = part("adapted", "teacher").joinpath("model.safetensors").stat().st_mtime_ns
     monkeypatch.chdir(tmp_path)
     teach(monkeypatch, paint, "copy/adapted")
     monkeypatch.chdir("copy")
-    assert Path("adapted/.work/uncorrected_teacher/model.safetensors").stat().st_mtime_ns == fitted
+    assert part("adapted", "uncorrected").joinpath("model.safetensors").stat().st_mtime_ns == fitted
     taught = weights()
-    shutil.rmtree("adapted/.work")
+    shutil.rmtree("adapted/artifacts")
     assert main(ADAPT) == 0
     assert weights() == taught
     teach(monkeypatch, lambda server: send(server, "finish"))
@@ -373,7 +374,7 @@ def test_an_answer_of_a_stored_review_is_shown_and_can_be_removed():
 
 
 def test_the_doubts_of_a_vote_are_asked_first_and_once_even_if_nobody_can_tell(outlined):
-    file, places = Path("adapted/.work/labels/labels.json"), open_lesson(Path("adapted")).places
+    file, places = part("adapted", "labels").joinpath("labels.json"), open_lesson(Path("adapted")).places
     doubts = [[places[frame][0].name, places[frame][1], x, 0.25] for frame, x in ((2, 0.2), (0, 0.4), (2, 0.8))]
     write_json(file, read_json(file) | {"doubts": doubts})
     persons.answer_until(lesson := open_lesson(Path("adapted")), [np.array([[1, 255]], np.uint8)] * 4, 3, 0)
@@ -413,7 +414,7 @@ def test_answers_last_through_a_trimmed_video_further_footage_and_new_names(monk
     lesson = open_lesson(Path("adapted"))
     assert len({*map(lesson.frame_of, lesson.taught().own)} - {None}) == 3
 
-    monkeypatch.setattr("crossfade.pipeline.adaptation.steps.Work.teach", Mock(side_effect=UserError("stopped")))
+    monkeypatch.setattr("crossfade.pipeline.in_process.run_stage", Mock(side_effect=UserError("stopped")))
     Path("classes.txt").write_text("coral\nwater")
     assert main(ADAPT) == 2
     assert '"NEW = reef"' in caplog.text
@@ -445,8 +446,8 @@ def test_without_sam_the_page_asks_about_points(monkeypatch, caplog):
 @pytest.mark.parametrize(
     ("removed", "message"),
     [
-        ("adapted/.work/teacher/model.safetensors", "is damaged or missing: repeat crossfade adapt"),
-        ("adapted/.work/footage/manifest.parquet", "is damaged or missing: repeat crossfade adapt"),
+        (part("adapted", "teacher").joinpath("model.safetensors"), "is damaged or missing: repeat crossfade adapt"),
+        (part("adapted", "footage").joinpath("manifest.parquet"), "is damaged or missing: repeat crossfade adapt"),
     ],
 )
 def test_mistakes_are_said_before_the_first_click(removed, message, capsys):

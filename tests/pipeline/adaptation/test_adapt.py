@@ -228,8 +228,8 @@ def test_labeled_frames_reach_teacher_and_student(out, monkeypatch):
 
 
 def test_a_source_of_ones_own_teaches_classes_that_no_street_has(out):
-    for part in ("images", "labels"):
-        Path("sim", part).mkdir(parents=True)
+    for kind in ("images", "labels"):
+        Path("sim", kind).mkdir(parents=True)
     for k in range(3):
         ids = np.roll(np.repeat([[0, 1]], 32, 1).repeat(48, 0).astype(np.uint8), 8 * k, 1)
         cv2.imwrite(f"sim/images/{k}.png", np.dstack([200 * ids] * 3))

@@ -101,10 +101,10 @@ def test_one_class_gets_a_background_whose_words_are_shown(video, capsys):
 def write_source(folder, ids, classes):
     """Three striped images, whose dark and bright stripes have these two ids."""
     stripes = np.repeat(np.array([[0, 1, 0, 1]], np.uint8), 48, 0).repeat(16, 1)
-    for part, image in (("images", np.dstack([200 * stripes + 20] * 3)), ("labels", np.array(ids, np.uint8)[stripes])):
-        Path(folder, part).mkdir(parents=True)
+    for kind, image in (("images", np.dstack([200 * stripes + 20] * 3)), ("labels", np.array(ids, np.uint8)[stripes])):
+        Path(folder, kind).mkdir(parents=True)
         for k in range(3):
-            cv2.imwrite(f"{folder}/{part}/{k}.png", np.roll(image, k, 1))
+            cv2.imwrite(f"{folder}/{kind}/{k}.png", np.roll(image, k, 1))
     Path(folder, "classes.txt").write_text(classes)
 
 
@@ -133,7 +133,7 @@ def test_a_module_can_be_replaced_by_a_new_student(video):
 
 
 def test_a_frozen_student_is_adapted_further_as_a_source_model(video):
-    adapted = cf.adapt(cf.load_model("adapted"), video, out="further", device="cpu", steps=4, force=True)
+    cf.adapt(cf.load_model("adapted"), video, out="further", device="cpu", steps=4, force=True)
     assert read_params(Path("further/params.yaml")).recipes["adapted"].method.name == "frozen_head"
     assert "the source model" in part("further", "labels").joinpath("labels.json").read_text()
 

@@ -19,6 +19,7 @@ from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.label_space import load_label_space
 from crossfade.datasets.renderer.render import render_video
 from crossfade.pipeline.adaptation import compare, page
+from crossfade.pipeline.adaptation.plan import read_plans
 from crossfade.pipeline.config.presets import merged, preset
 from crossfade.teachers.foundation_options import FoundationOptions
 from examples import render_belt
@@ -99,8 +100,8 @@ def draw_cells(seed, ground, noise):
 
 def test_a_name_with_a_halo_does_not_ruin_a_good_source(tmp_path):
     for k in range(8):
-        for part, picture in zip(("images", "labels"), draw_cells(k, 60, 3), strict=True):
-            write_png(tmp_path / f"sim/{part}/{k}.png", picture)
+        for kind, picture in zip(("images", "labels"), draw_cells(k, 60, 3), strict=True):
+            write_png(tmp_path / f"sim/{kind}/{k}.png", picture)
         write_png(tmp_path / f"real/{k}.png", draw_cells(10 + k, 25, 9)[0])
     options = {"source": tmp_path / "sim", "size": TEACHER["size"], "teacher": FoundationOptions(**NAMED), "steps": 100}
     options["student"] = "dinov2-small"  # which shows the teacher's labels as they are
@@ -139,10 +140,10 @@ def test_the_default_recipe_beats_its_control_across_a_domain_gap(tmp_path):
     """The simulator has plain colors and even light, and the footage has textures, stains, shadows and haze."""
     size, classes = (144, 192), [*render_belt.CLASSES]
     for k in range(8):
-        for part, picture in zip(("images", "labels"), draw_belt(k, False), strict=True):
-            write_png(tmp_path / f"sim/{part}/{k}.png", picture)
+        for kind, picture in zip(("images", "labels"), draw_belt(k, False), strict=True):
+            write_png(tmp_path / f"sim/{kind}/{k}.png", picture)
         write_png(tmp_path / f"real/{k}.png", draw_belt(k, True)[0])
-    teacher = FoundationOptions(**merged(NAMED()["adapt"]["tuned_student"]["teacher"]))
+    teacher = FoundationOptions(**merged(NAMED, read_plans()["recipes"]["source"]["teacher"]))
     options = {"source": tmp_path / "sim", "size": size, "teacher": teacher, "steps": 30, "device": "cpu"}
     adapted = cf.adapt(tmp_path / "real", classes=classes, out=tmp_path / "out", **options).model
     control = cf.load_model(tmp_path / "out/models/source")

@@ -59,7 +59,7 @@ def film(kind):
 
 
 def training(params, name):
-    """All that the stages read for a recipe, without the names of entries."""
+    """What the stages read for a recipe, without the names of entries."""
     recipe = params.recipe(name)
     return {
         "seeds": params.seeds,
@@ -72,7 +72,7 @@ def training(params, name):
 
 
 def whole(params, name):
-    """The same with the data and the continued recipes. A project has the ids of the source's `table` in its label space."""
+    """The same with data and continued recipes. A project has the ids of the source's `table` in its label space."""
     pair = params.pairs["own"]
     target = params.data_sets[pair.target]
     return training(params, name) | {
