@@ -1,6 +1,5 @@
-"""Prefect tasks, and the engines on which their stages run."""
+"""Prefect tasks: run a stage, publish the results, register a model. Their engines are crossfade.pipeline.engines."""
 
-import sys
+from crossfade.pipeline.engines.flow_run import configure
 
-if sys.platform == "win32":  # every flow imports this package first, and cannot import the library's check
-    sys.exit("error: Windows is not supported: install and run crossfade in WSL 2, which wsl --install sets up")
+configure()

@@ -15,12 +15,12 @@ from pathlib import Path
 import psutil
 
 from crossfade.cli.command import collect_garbage_rarely
-from tasks.warm import warm_python
+from crossfade.pipeline.engines.warm import warm_python
 
 DVC = ("dvc.repo.index", "dvc.scm", "dulwich.repo", "networkx")
 STAGE = ("crossfade.pipeline.unrecorded_results", *DVC)
 PROCESSES = {
-    "DVC, once per stage": (15, ("tasks.repro", "dvc.cli.parser", "dvc.repo.reproduce", *DVC)),
+    "DVC, once per stage": (15, ("crossfade.pipeline.engines.repro", "dvc.cli.parser", "dvc.repo.reproduce", *DVC)),
     "stage without a network": (6, ("stages.index", "crossfade.pipeline.index", *STAGE)),
     "training or evaluation": (9, ("stages.adapt", "crossfade.pipeline.train", "timm", "accelerate", *STAGE)),
     "upload to MLflow": (9, ("mlflow", "mlflow.store.tracking.sqlalchemy_store")),

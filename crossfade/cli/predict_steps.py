@@ -1,16 +1,20 @@
 """`crossfade predict` in steps that several machines can share, for the flow `predict`.
 
 `plan` checks the command's arguments, and lists the unfinished inputs in a folder. `segment` does one of these, on any
-machine. `finish` writes the files about all of them.
+machine. `finish` writes the files about all of them. The command is ``python -m crossfade.cli.predict_steps STEP
+FOLDER …``.
 """
 
 import hashlib
 import os
 import shutil
+import sys
+from collections.abc import Callable
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
+from crossfade.cli.command import run
 from crossfade.cli.main import verb_parser
 from crossfade.cli.predict import print_summary, request_of
 from crossfade.core.errors import UserError
@@ -69,3 +73,14 @@ def _request(planned: dict[str, Any]) -> Request:
     options = verb_parser("predict").parse_intermixed_args(planned["words"])
     options.model = planned["model"]
     return request_of(options)
+
+
+def main() -> None:
+    """Run the step that the command line names."""
+    steps: dict[str, Callable[..., None]] = {"plan": plan, "segment": segment, "finish": finish}
+    step, folder, *more = sys.argv[1:]
+    steps[step](Path(folder), *more)
+
+
+if __name__ == "__main__":
+    sys.exit(run(main, "error"))

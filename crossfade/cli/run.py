@@ -5,46 +5,54 @@ import importlib.util
 import os
 import shutil
 import sys
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
+from crossfade.cli.command import collect_garbage_rarely
+from crossfade.cli.options import at_least
 from crossfade.core.errors import UserError
-from crossfade.core.migrations.keys import present_launch, present_target
 
 FLOW = Path("flows/benchmark.py")
 
 
+def add_engine(parser: argparse.ArgumentParser) -> None:
+    """Declare --on and --workers, which say where the tasks of a flow run."""
+    parser.add_argument(
+        "--on", default="threads", metavar="WHERE", help="threads (default), slurm:partition=NAME or ray:ADDRESS"
+    )
+    parser.add_argument(
+        "--workers", type=at_least(1), metavar="N", help="tasks that run at the same time (default: one per core)"
+    )
+
+
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Declare the options of `crossfade run`; they are those of the flow `benchmark`."""
+    """Declare the options of `crossfade run`; they are the parameters of the flow `benchmark`."""
     parser.add_argument(
-        "targets",
-        nargs="*",
-        type=present_target,
-        default=[],
-        metavar="TARGET",
-        help="stages or outputs, as for dvc repro (default: all)",
+        "targets", nargs="*", default=[], metavar="TARGET", help="stages or outputs, as for dvc repro (default: all)"
+    )
+    add_engine(parser)
+    parser.add_argument(
+        "--gpus", type=at_least(0), metavar="N", help="GPUs to distribute among the stages that need one (default: all)"
     )
     parser.add_argument(
-        "--on", metavar="WHERE", help="where stages run: threads (default), slurm:partition=NAME or ray:ADDRESS"
+        "--threads", type=at_least(1), metavar="N", help="CPU threads of each stage (default: cores / workers)"
     )
-    parser.add_argument("--workers", metavar="N", help="stages that run at the same time (default: one per core)")
-    parser.add_argument("--gpus", metavar="N", help="GPUs to distribute among the stages that need one (default: all)")
-    parser.add_argument("--threads", metavar="N", help="CPU threads of each stage (default: cores / workers)")
     parser.add_argument(
         "--no-shared-disk",
-        action="store_true",
+        dest="shared_disk",
+        action="store_false",
         help="each Ray node has its own clone of the project, and results are exchanged through the DVC remote",
     )
-    parser.add_argument("--expect", metavar="FILE", help="timeline.csv of an earlier run, to estimate the time left")
-    parser.add_argument("--launch", dest="on", type=present_launch, help=argparse.SUPPRESS)
 
 
 def main(options: argparse.Namespace) -> int:
-    """Check the project, then replace this process by the flow, so that signals reach the flow itself."""
+    """Check the project, then replace this process by the flow, which handles signals and logging in its own way."""
     from crossfade.pipeline.budget import warn_of_laptop_budget
 
     command = flow_command(options)
-    is_cluster = str(options.on).startswith(("slurm", "ray"))
-    if options.gpus != "0" and (is_cluster or shutil.which("nvidia-smi")):  # before any job waits in a queue
+    is_cluster = options.on.startswith(("slurm", "ray"))
+    if options.gpus != 0 and (is_cluster or shutil.which("nvidia-smi")):  # before any job waits in a queue
         warn_of_laptop_budget(Path())
     print("reading the graph and starting Prefect …", flush=True)  # takes a minute on a busy machine
     os.execv(sys.executable, command)
@@ -57,7 +65,32 @@ def flow_command(options: argparse.Namespace) -> list[str]:
     missing = [name for name in ("dvc", "prefect", "mlflow") if importlib.util.find_spec(name) is None]
     if missing:
         raise UserError(f"`crossfade run` needs {', '.join(missing)}: pip install 'crossfade[pipeline]'")
-    values = {name: vars(options)[name] for name in ("on", "workers", "gpus", "threads", "expect")}
+    values = {name: vars(options)[name] for name in ("on", "workers", "gpus", "threads")}
     given = [f"--{name}={value}" for name, value in values.items() if value is not None]
-    given += ["--no-shared-disk"] if options.no_shared_disk else []
+    given += [] if options.shared_disk else ["--no-shared-disk"]
     return [sys.executable, "-m", "flows.benchmark", *given, "--", *options.targets]
+
+
+def run_flow(benchmark: Callable[..., Any]) -> None:
+    """Run the project's flow `benchmark` with the options of `flow_command`.
+
+    Prefect's server takes seconds to start, so mistakes are reported first, and none starts if all is up to date.
+    """
+    from crossfade.pipeline.engines.choice import choose
+    from crossfade.pipeline.engines.flow_run import alone, as_command, complete
+    from crossfade.pipeline.engines.graph import is_done, read_graph, update_versions
+
+    collect_garbage_rarely()
+    parser = argparse.ArgumentParser(prog="crossfade run")
+    add_arguments(parser)
+    options = vars(parser.parse_args())
+    targets = tuple(options.pop("targets"))
+    with as_command():
+        engine = choose(**options)
+        update_versions()
+        names = [stage.name for stage in read_graph(targets)]
+        if names and is_done(*names):
+            print(f"{len(names)} stages are up to date")
+            return
+        with alone(), engine.prepared():  # the fork server imports its libraries while Prefect's server starts
+            complete(lambda: benchmark(targets, **options, return_state=True))

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow
 ROOT = Path(__file__).resolve().parents[2]
 FILES = {
     "params.yaml", "paths.yaml", "dvc.yaml", "prefect.yaml", ".gitignore", ".dvcignore", ".dvc/config",
-    "flows/benchmark.py", "tasks/graph.py", "stages/adapt.py", "artifacts/versions.json",
+    "flows/benchmark.py", "tasks/stage.py", "stages/adapt.py", "artifacts/versions.json",
     "artifacts/data/none/about.json",  # DVC warns of empty folders
 }  # fmt: skip
 

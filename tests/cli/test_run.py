@@ -27,17 +27,15 @@ def project(tmp_path, monkeypatch):
 def test_options_and_targets_reach_the_flow(project):
     options = verb_parser("run").parse_args(["compare@street", "index", "--workers", "2", "--gpus=0"])
     assert run.flow_command(options) == [
-        *(sys.executable, "-m", "flows.benchmark", "--workers=2", "--gpus=0"),
+        *(sys.executable, "-m", "flows.benchmark", "--on=threads", "--workers=2", "--gpus=0"),
         *("--", "compare@street", "index"),
     ]
 
 
-def test_earlier_names_of_stages_and_options_reach_the_flow_as_present_ones(project):
-    options = verb_parser("run").parse_args(["motion@street_plain", "--launch", "srun --gpus={gpus} -p gpu"])
-    assert run.flow_command(options) == [
-        *(sys.executable, "-m", "flows.benchmark", "--on=slurm:partition=gpu"),
-        *("--", "optical_flow@street_plain"),
-    ]
+def test_the_flow_reads_the_options_that_the_command_passes_on(project):
+    parser = verb_parser("run")
+    options = parser.parse_args(["index", "--on", "ray:head:6379", "--no-shared-disk", "--threads", "2"])
+    assert parser.parse_args(run.flow_command(options)[3:]) == options
 
 
 def test_it_says_at_once_that_it_starts(project, monkeypatch, capsys):
@@ -49,11 +47,9 @@ def test_an_invalid_params_yaml_stops_the_flow_before_anything_runs(tmp_path, mo
     (tmp_path / "params.yaml").write_text("seeds: []\n")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]))
-    monkeypatch.setattr(flows, "HOME", tmp_path / ".prefect")
-    monkeypatch.setattr(flows.benchmark.signal, "signal", lambda *_: None)
     monkeypatch.setattr(sys, "argv", ["flows.benchmark"])
     with pytest.raises(SystemExit) as end:
-        flows.benchmark.main()
+        run.run_flow(flows.benchmark.benchmark)
     assert end.value.code == 2
     assert re.fullmatch(r"error: params\.yaml: .*\n", capsys.readouterr().err)
 

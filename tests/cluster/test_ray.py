@@ -7,7 +7,7 @@ import pytest
 from helpers import local_ray
 from helpers.slow_project import create, finish, flow, records, wait_for
 
-from tasks.server import server
+from crossfade.pipeline.engines.server import server
 
 pytest.importorskip("ray", reason="needs pip install 'crossfade[ray]'")
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]

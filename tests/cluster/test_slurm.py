@@ -11,8 +11,8 @@ import pytest
 from helpers import local_slurm
 from helpers.slow_project import create, finish, flow, records, settings, wait_for
 
-from tasks import slurm as engine
-from tasks.server import server
+from crossfade.pipeline.engines import slurm as engine
+from crossfade.pipeline.engines.server import server
 
 pytestmark = [
     pytest.mark.cluster,

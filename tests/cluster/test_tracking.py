@@ -12,7 +12,7 @@ from helpers.local_mlflow import mlflow_server, unreliable
 from helpers.local_postgres import PROGRAMS, postgres
 from helpers.slow_project import settings
 
-from tasks.publish import _runs
+from crossfade.pipeline.engines.mlflow_link import link_to_runs
 
 mlflow = pytest.importorskip("mlflow")
 pytest.importorskip("psycopg2", reason="needs pip install 'crossfade[servers]'")
@@ -100,7 +100,7 @@ def test_the_published_link_opens_a_table_of_150_runs_ordered_by_miou(server, tm
     with playwright.sync_playwright() as program, program.chromium.launch(executable_path=CHROMIUM) as browser:
         page = browser.new_page(viewport={"width": 1400, "height": 900})
         page.set_default_timeout(200_000)
-        page.goto(_runs("many"))
+        page.goto(link_to_runs("many"))
         page.get_by_text(best[0]).first.wait_for()
         page.screenshot(path=tmp_path / "runs.png")
         listed = re.findall(r"run-\d{3}", page.inner_text("body"))

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 import pytest
 from helpers.slow_project import BIN, ROOT, create, records, settings, wait_for
 
-from tasks.server import server
+from crossfade.pipeline.engines.server import server
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
 GRAPH = """

@@ -19,7 +19,7 @@ from crossfade.media.video.writer import VideoWriter
 from crossfade.models.pretrained import IMPORTERS
 from crossfade.pipeline.config.experiments import experiment_text
 from crossfade.pipeline.config.schema import check_params
-from tasks.graph import read_graph
+from crossfade.pipeline.engines.graph import read_graph
 
 pytestmark = pytest.mark.slow
 

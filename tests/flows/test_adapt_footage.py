@@ -1,6 +1,7 @@
 """`python -m flows.adapt_footage`: errors come before any work; a finished model is registered."""
 
 import json
+import re
 import shutil
 import sys
 from pathlib import Path
@@ -11,10 +12,10 @@ import yaml
 
 import crossfade as cf
 import flows.adapt_footage
-from crossfade.cli.main import main
 from crossfade.core.errors import UserError
 from crossfade.models.shipped import shipped_models
 from crossfade.pipeline.config.experiments import experiment_text
+from tasks.register import register
 
 pytestmark = pytest.mark.slow
 
@@ -35,10 +36,7 @@ def project(tmp_path, monkeypatch):
 @pytest.fixture
 def refused(project, monkeypatch, capsys):
     """Runs the command in this process, and returns what it says when it ends with status 2."""
-    monkeypatch.setattr(flows.adapt_footage.signal, "signal", lambda *_: None)
     monkeypatch.setattr(flows.adapt_footage, "complete", None)  # would start a server
-    monkeypatch.setattr(flows, "HOME", project / ".prefect")
-    monkeypatch.setattr(flows.adapt_footage, "_call", lambda _, module, *words: main([*words]) and sys.exit(2))
 
     def ended(*arguments):
         monkeypatch.setattr(sys, "argv", ["flows.adapt_footage", *arguments])
@@ -56,7 +54,7 @@ def refused(project, monkeypatch, capsys):
         (["--video", "nowhere/*.mp4"], "nowhere/*.mp4"),
         (
             ["--video", "1.mp4", "--recipe", "stlc"],
-            "--recipe stlc is not a recipe of params.yaml: choose one of source_",
+            "error: unknown recipe (--recipe) 'stlc'",
         ),
         (["--video", "1.mp4", "--seed", "7"], "error: --seed 7 is not among the seeds [0]"),
         (["--video", "1.mp4", "--workers", "-1"], "'-1' is not a whole number"),
@@ -85,11 +83,18 @@ def test_another_edited_experiment_is_not_overwritten(project, refused):
     assert (project / "params.yaml").read_text() == edited
 
 
+@pytest.mark.parametrize("name", ["adapted", "dinov2_stcl"])
+def test_the_default_recipe_is_found_under_the_name_that_the_project_has(project, name):
+    (project / "params.yaml").write_text(
+        re.sub(r"(?m)^  (adapted|dinov2_stcl):", f"  {name}:", experiment_text("footage"))
+    )
+    assert flows.adapt_footage.activate(["1.mp4"], None, 0) == name
+
+
 @pytest.fixture
 def uri(tmp_path, empty_database, monkeypatch):
     """The address of a store of its own, written out because MLflow keeps the connection to each address."""
     shutil.copy(empty_database, tmp_path)
-    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]))  # in place of a project's own `stages`
     return f"sqlite:///{tmp_path}/mlflow.db"
 
 
@@ -100,8 +105,6 @@ def new_run(uri):
 
 
 def test_a_registered_model_predicts_in_mlflow_and_in_crossfade(tmp_path, monkeypatch, uri):
-    from tasks.register import register
-
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("MLFLOW_TRACKING_URI", raising=False)
     folder = shutil.copytree(shipped_models()["street-lite0"], tmp_path / "artifacts/models/street/stcl/seed-0")
@@ -120,8 +123,6 @@ def test_a_registered_model_predicts_in_mlflow_and_in_crossfade(tmp_path, monkey
 
 
 def test_a_model_is_registered_with_its_run_and_an_alias(tmp_path, monkeypatch, uri):
-    from tasks.register import ALIAS, register
-
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("MLFLOW_TRACKING_URI", uri)
     run = new_run(uri)
@@ -131,7 +132,7 @@ def test_a_model_is_registered_with_its_run_and_an_alias(tmp_path, monkeypatch, 
     assert register.fn("street_footage", "stcl", 0) == "street_footage version 1"
     assert register.fn("street_footage", "stcl", 0) == "street_footage version 2"
     client = mlflow.MlflowClient(uri)
-    version = client.get_model_version_by_alias("street_footage", ALIAS)
+    version = client.get_model_version_by_alias("street_footage", "candidate")
     assert (int(version.version), version.run_id, version.tags["recipe"]) == (2, run, "stcl")
     kept = mlflow.artifacts.download_artifacts(version.source, dst_path=str(tmp_path / "back"))
     assert (Path(kept) / "data/seed-0/model.safetensors").read_bytes() == (folder / "model.safetensors").read_bytes()
@@ -145,5 +146,3 @@ def test_a_model_is_registered_with_its_run_and_an_alias(tmp_path, monkeypatch, 
     assert f"mlflow runs restore --run-id {run}" in register.fn("street_footage", "stcl", 0)
     (folder / "run.json").write_text(json.dumps({"mlflow_run": None}))
     assert register.fn("street_footage", "stcl", 0).startswith("not registered: the run was not recorded")
-    (folder / "run.json").unlink()
-    assert register.fn("street_footage", "stcl", 0) == "not registered: stcl was left out"

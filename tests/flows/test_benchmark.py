@@ -20,11 +20,14 @@ from prefect.logging import disable_run_logger
 from prefect.settings import PREFECT_API_URL, temporary_settings
 
 import flows.benchmark
-from tasks.engine import NO_HTTPX, environment
-from tasks.graph import read_graph
-from tasks.server import THIS_MACHINE, ask_no_proxy_for
+from crossfade.cli.run import run_flow
+from crossfade.core.errors import UserError
+from crossfade.pipeline.engines import flow_run
+from crossfade.pipeline.engines.base import environment
+from crossfade.pipeline.engines.graph import read_graph
+from crossfade.pipeline.engines.server import _ignore_proxies
+from crossfade.pipeline.engines.threads import Threads
 from tasks.stage import run_stage
-from tasks.threads import Threads
 
 pytestmark = pytest.mark.slow
 
@@ -84,16 +87,14 @@ def call(folder, *command, **environment):
 @pytest.fixture
 def refused(monkeypatch, capsys):
     """Runs the command in this process, and returns what it says when it ends with status 2."""
-    monkeypatch.setattr(flows.benchmark.signal, "signal", lambda *_: None)
-    monkeypatch.setattr(flows.benchmark, "complete", None)  # would start a server
+    monkeypatch.setattr(flow_run, "complete", None)  # would start a server
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "5,7")
 
     def ended(folder, *options):
         monkeypatch.chdir(folder)
-        monkeypatch.setattr(flows, "HOME", folder / ".prefect")
         monkeypatch.setattr(sys, "argv", ["flows.benchmark", *options])
         with pytest.raises(SystemExit) as end:
-            flows.benchmark.main()
+            run_flow(flows.benchmark.benchmark)
         assert end.value.code == 2
         return capsys.readouterr().err.strip().splitlines()[-1]
 
@@ -167,15 +168,14 @@ def test_the_next_run_runs_only_what_is_missing(project, first, monkeypatch):
     monkeypatch.delenv("OMP_NUM_THREADS", raising=False)
     Path("mended").touch()
     with disable_run_logger():
-        states = {stage.name: run_stage.fn(stage, Threads(2)) for stage in read_graph(("gold",))}
+        states = {stage.name: run_stage.fn(stage, Threads(2), str) for stage in read_graph(("gold",))}
     assert not [state.message for state in states.values() if not state.is_completed()]
     ran = {name for name, state in states.items() if "was up to date" not in state.message}
     assert ran == {"rain", "rainbow", "gold"}
     assert "Data and pipelines are up to date." in call(project, "dvc", "repro").stdout
     monkeypatch.setattr("sys.argv", ["benchmark"])
-    monkeypatch.setattr(flows.benchmark.signal, "signal", lambda *_: None)
-    monkeypatch.setattr(flows.benchmark, "alone", lambda: pytest.fail("Prefect is started for nothing"))
-    flows.benchmark.main()
+    monkeypatch.setattr(flow_run, "alone", lambda: pytest.fail("Prefect is started for nothing"))
+    run_flow(flows.benchmark.benchmark)
 
     # No other stage can run beside the last one, which therefore gets all cores.
     cores = len(os.sched_getaffinity(0))
@@ -209,23 +209,25 @@ def test_the_server_of_the_active_profile_is_used(tmp_path):
 
 
 @pytest.fixture
-def unreachable(capfd, monkeypatch):
+def unreachable(capfd, tmp_path, monkeypatch):
     """Runs a flow with a configured server, and returns the sentence with which it ends."""
+    monkeypatch.chdir(tmp_path)
     for name in ("no_proxy", "NO_PROXY"):
         monkeypatch.setenv(name, "")
 
     def ended(url):
-        with temporary_settings(updates={PREFECT_API_URL: url}), pytest.raises(SystemExit) as end:
-            flows.complete(None)
-        assert "Traceback" not in "".join(capfd.readouterr())
-        return end.value.code
+        with temporary_settings(updates={PREFECT_API_URL: url}), pytest.raises(SystemExit), flow_run.as_command():
+            flow_run.complete(None)
+        printed = capfd.readouterr().err
+        assert "Traceback" not in printed
+        return printed.splitlines()[-1]
 
     return ended
 
 
 def test_a_server_that_does_not_answer_is_one_sentence(unreachable):
     sentence = unreachable("http://127.0.0.1:9/api")
-    assert sentence.startswith("error: the Prefect server at http://127.0.0.1:9/api does not answer")
+    assert sentence.startswith("error: there is no Prefect server at http://127.0.0.1:9/api")
 
 
 def test_a_server_of_another_kind_is_one_sentence_without_its_password(unreachable, monkeypatch):
@@ -253,7 +255,7 @@ def test_only_prefect_ignores_proxies(monkeypatch):
     monkeypatch.setenv("ALL_PROXY", "socks5://127.0.0.1:9")
     for name in ("no_proxy", "NO_PROXY"):
         monkeypatch.setenv(name, "corp.example")
-    ask_no_proxy_for(*THIS_MACHINE, NO_HTTPX)
+    _ignore_proxies()
     assert httpx.Client()._mounts == {}
     assert not urllib.request.proxy_bypass("example.org")
     assert environment(1)["no_proxy"] == environment(1)["NO_PROXY"] == "corp.example,localhost,127.0.0.1,::1"
@@ -266,11 +268,11 @@ def test_without_a_repository_git_init_is_proposed(tmp_path, refused):
 
 
 def test_the_flow_itself_looks_for_changed_data(tmp_path, monkeypatch):
-    """Deployments and other flows call it without `main`, and the stage `versions` alone counts as done."""
+    """Deployments and other flows call it without `run_flow`, and the stage `versions` alone counts as done."""
 
     def changed():
-        raise flows.benchmark.GraphError("the data have changed")
+        raise UserError("the data have changed")
 
-    monkeypatch.setattr(flows, "HOME", tmp_path)
+    monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(flows.benchmark, "update_versions", changed)
     assert flows.benchmark.benchmark.fn().message == "the data have changed"

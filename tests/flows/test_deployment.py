@@ -14,9 +14,9 @@ from prefect.client.schemas.objects import ConcurrencyLimitConfig
 from prefect.settings import Settings
 from prefect.utilities.templating import apply_values
 
+from crossfade.pipeline.engines.graph import Resources
 from flows.benchmark import benchmark
 from flows.predict import predict
-from tasks.graph import Resources
 
 pytestmark = pytest.mark.slow
 

@@ -23,7 +23,7 @@ from helpers.warm import warm_path
 
 import crossfade as cf
 from crossfade.data.manifest import Manifest
-from tasks.server import _free_port, server
+from crossfade.pipeline.engines.server import _free_port, server
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 NETWORK = {"kind": "deeplab", "encoder": "test_efficientnet", "pretrained": False, "channels": 8, "skip_channels": 4}

@@ -9,13 +9,16 @@ from pathlib import Path
 import mlflow
 import pytest
 from helpers.toy_memory import squares
+from prefect.logging import disable_run_logger
 
 import crossfade as cf
 from crossfade.cli.main import main
+from crossfade.cli.predict_plan import Plan
 from crossfade.core.files import sha256, write_json
 from crossfade.data.label_space import load_label_space
 from crossfade.media.video.writer import VideoWriter
 from crossfade.models.checkpoint_io import save_model
+from crossfade.pipeline.engines.threads import Threads
 from crossfade.training.tracking.registry import WEIGHTS_TAG, register_model, set_alias
 
 pytestmark = pytest.mark.slow
@@ -75,9 +78,10 @@ def test_tasks_that_would_take_the_first_gpu_get_one_each(gpus, words, seen, tmp
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", gpus)
     monkeypatch.delenv("CROSSFADE_DEVICE", raising=False)
-    plan, found = {"inputs": {name: {"path": name, "file": name} for name in "ab"}}, []
-    monkeypatch.setattr(flow, "_step", lambda _, folder, *__: write_json(Path(folder, "plan.json"), plan))
-    monkeypatch.setattr(flow.Threads, "call", lambda _, __, variables: [variables["CUDA_VISIBLE_DEVICES"]])
+    plan, found = {"inputs": {name: {"path": name, "file": name} for name in "ab"}, "count": 2}, []
+    monkeypatch.setattr(Plan, "_step", lambda self, *_: write_json(self._folder / "plan.json", plan))
+    monkeypatch.setattr(Threads, "call", lambda _, __, variables: [variables["CUDA_VISIBLE_DEVICES"]])
     monkeypatch.setattr(flow, "run_stages", lambda stages, engine: found.extend(map(next, [*map(engine.run, stages)])))
-    flow.predict.fn(("day", *words), workers=2)
+    with disable_run_logger():
+        flow.predict.fn(("day", *words), workers=2)
     assert found == seen

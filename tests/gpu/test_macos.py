@@ -9,7 +9,7 @@ from importlib import import_module
 
 from crossfade import cli
 from crossfade.core import lease
-from tasks.threads import available_cores
+from crossfade.core.cores import available_cores
 
 
 def test_commands_and_flows_count_cores_without_cpu_affinity(monkeypatch):

@@ -6,9 +6,10 @@ from pathlib import Path
 import pytest
 from dvc.repo import Repo
 
+from crossfade.core.errors import UserError
 from crossfade.core.yaml_files import parse
 from crossfade.pipeline.config.experiments import experiment_text
-from tasks.graph import GraphError, Resources, read_graph
+from crossfade.pipeline.engines.graph import Resources, read_graph
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -27,5 +28,5 @@ def test_optical_flow_requests_a_gpu_only_for_raft(tmp_path, monkeypatch, experi
 
 
 def test_a_condition_that_is_no_mapping_is_refused():
-    with pytest.raises(GraphError, match="`gpu_if` in the meta of flow"):
+    with pytest.raises(UserError, match="`gpu_if` in the meta of flow"):
         Resources.of("flow", {"gpu_if": "raft"})

@@ -11,7 +11,7 @@ from itertools import cycle
 
 from helpers.slow_project import settings
 
-from tasks.server import _free_port
+from crossfade.pipeline.engines.server import _free_port
 
 
 @contextmanager

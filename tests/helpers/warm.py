@@ -4,7 +4,7 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
-from tasks.warm import warm_python
+from crossfade.pipeline.engines.warm import warm_python
 
 
 @contextmanager

@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 from prefect.logging import disable_run_logger
 
-from tasks.engine import Engine, Log
-from tasks.graph import GraphError, Resources, is_done, read_graph, release
+from crossfade.core.errors import UserError
+from crossfade.pipeline.engines.base import Engine, Log
+from crossfade.pipeline.engines.graph import Resources, is_done, read_graph, release
 from tasks.stage import run_stage
 
 pytestmark = pytest.mark.slow
@@ -51,9 +52,9 @@ class Reporting(Engine):
 def test_a_lost_node_is_no_success(project):
     (stage,) = read_graph()
     with disable_run_logger():
-        lost = run_stage.fn(stage, Reporting("srun: error: Node failure on n1"))
-        done = run_stage.fn(stage, Reporting("ERROR: killed while it ended", command=(DVC, "repro", "made")))
-        again = run_stage.fn(stage, Reporting(command=("rm", "made")))
+        lost = run_stage.fn(stage, Reporting("srun: error: Node failure on n1"), str)
+        done = run_stage.fn(stage, Reporting("ERROR: killed while it ended", command=(DVC, "repro", "made")), str)
+        again = run_stage.fn(stage, Reporting(command=("rm", "made")), str)
     assert lost.is_failed()
     assert "Node failure on n1" in lost.message
     assert done.is_completed()
@@ -85,7 +86,7 @@ CRASH = ["Traceback (most recent call last):", *FRAME, *FRAME, CAUSE]
 def test_the_message_of_a_failed_stage_begins_with_its_cause(project, lines, cause):
     (stage,) = read_graph()
     with disable_run_logger():
-        message = run_stage.fn(stage, Reporting(*lines)).message
+        message = run_stage.fn(stage, Reporting(*lines), str).message
     assert message.splitlines()[0] == cause
     assert lines[-1] in message
 
@@ -94,7 +95,7 @@ def test_what_a_stage_needs_is_in_its_meta(project):
     (stage,) = read_graph()
     assert stage.resources == Resources(gpu=2, cpus=8, memory=0.5, hours=None, resumes=True)
     Path("dvc.yaml").write_text(GRAPH.replace("gpu: 2", "gpu: two"))
-    with pytest.raises(GraphError, match="`gpu: two` in the meta of made"):
+    with pytest.raises(UserError, match="`gpu: two` in the meta of made"):
         read_graph()
 
 

@@ -22,6 +22,7 @@ from crossfade.pipeline.adaptation import init_experiment, pick
 from crossfade.pipeline.adaptation.plan import make_plan
 from crossfade.pipeline.adaptation.report import Report
 from crossfade.pipeline.config.schema import read_params
+from crossfade.pipeline.engines.warm import warm_python
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
@@ -30,7 +31,6 @@ from crossfade.training.config import Runtime
 from crossfade.training.domains import WithFewLabels
 from crossfade.training.tracking.provenance import read_run
 from crossfade.training.trainer import Trainer
-from tasks.warm import warm_python
 
 pytestmark = pytest.mark.slow
 

@@ -32,9 +32,9 @@ from crossfade.pipeline.adaptation.plan import make_plan
 from crossfade.pipeline.adaptation.start import Start
 from crossfade.pipeline.config.experiments import experiment_text
 from crossfade.pipeline.config.schema import check_params, read_params
+from crossfade.pipeline.engines.warm import warm_python
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
-from tasks.warm import warm_python
 
 pytestmark = pytest.mark.slow
 

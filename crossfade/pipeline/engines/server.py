@@ -1,4 +1,4 @@
-"""Configure Prefect without telemetry, and start a server for the duration of a flow unless one is configured.
+"""Start a Prefect server for the duration of a flow, unless one is configured.
 
 Prefect's own temporary server prints about 150 lines about canceled tasks when a large flow ends. A separate server
 process prints nothing, and can be restarted if it is killed.
@@ -7,7 +7,6 @@ process prints nothing, and can be restarted if it is killed.
 import atexit
 import logging
 import os
-import re
 import socket
 import subprocess
 import sys
@@ -21,12 +20,11 @@ from pathlib import Path
 from typing import final
 from urllib.parse import urlsplit
 
-from tasks.engine import NO_HTTPX
-from tasks.threads import ended_with_this
+from crossfade.core.environment import LOOPBACK, connect_directly_to_this_machine
+from crossfade.core.errors import UserError, first_line
+from crossfade.pipeline.engines.base import NO_HTTPX, ended_with_this
 
 _log = logging.getLogger(__name__)
-
-THIS_MACHINE = ("localhost", "127.0.0.1", "::1")
 
 PREFECT = (sys.executable, "-Pc", "import gc; gc.set_threshold(50_000); from prefect.cli import app; app()")
 """The command `prefect`, with less frequent garbage collection so that it starts faster."""
@@ -37,42 +35,8 @@ START_TIMEOUT_SECONDS = 300.0
 MAX_RESTARTS = 10
 """Maximum number of times that a killed server is restarted during a flow."""
 
-CONNECT_TIMEOUT_SECONDS = 15.0
-"""Seconds that a configured server may take to accept a connection."""
-
-
-def quiet_environment(home: Path) -> None:
-    """Set Prefect's environment variables before it is imported; the user's settings and profiles take precedence."""
-    profiles = Path.home() / ".prefect" / "profiles.toml"
-    if "PREFECT_HOME" not in os.environ and profiles.is_file():
-        os.environ.setdefault("PREFECT_PROFILES_PATH", str(profiles))
-    for name, value in {
-        "DO_NOT_TRACK": "1",
-        "PREFECT_SERVER_ANALYTICS_ENABLED": "false",
-        "PREFECT_CLIENT_MAX_RETRIES": "7",  # a server may be away for four minutes
-        "PREFECT_SERVER_EPHEMERAL_STARTUP_TIMEOUT_SECONDS": str(int(START_TIMEOUT_SECONDS)),
-        "PREFECT_HOME": str(home),
-        "PREFECT_CLI_PROMPT": "false",
-        "PREFECT_LOGGING_TO_API_WHEN_MISSING_FLOW": "ignore",
-    }.items():
-        os.environ.setdefault(name, value)
-
-
-def ask_no_proxy_for(*hosts: str) -> None:
-    """Add hosts to $no_proxy, so that this process and its children connect to them directly."""
-    given = os.environ.get("no_proxy", os.environ.get("NO_PROXY", ""))
-    if given != "*":
-        listed = dict.fromkeys([*filter(None, given.split(",")), *hosts])
-        os.environ["no_proxy"] = os.environ["NO_PROXY"] = ",".join(listed)
-
-
-def without_credentials(text: str) -> str:
-    """Remove user names and passwords from the URLs in a text."""
-    return re.sub(r"(?<=://)[^/\s]*@", "", text)
-
-
-class ServerError(RuntimeError):
-    """No Prefect server can be reached."""
+ANSWER_TIMEOUT_SECONDS = 15.0
+"""Seconds that a configured server may take to answer its first request."""
 
 
 @contextmanager
@@ -80,15 +44,15 @@ def server(home: Path) -> Iterator[str]:
     """Yield the address of a Prefect server: the configured one, or one that is stopped when this process ends.
 
     Raises:
-        ServerError: it does not answer, or did not start.
+        UserError: it does not answer, or did not start.
     """
     from prefect.settings import PREFECT_API_URL, get_current_settings, temporary_settings
 
     configured = get_current_settings().api.url
-    if not configured or urlsplit(str(configured)).hostname in THIS_MACHINE:
-        ask_no_proxy_for(*THIS_MACHINE, NO_HTTPX)
+    if not configured or urlsplit(str(configured)).hostname in LOOPBACK.split(","):
+        _ignore_proxies()
     if configured:
-        _check_reachable(str(configured))
+        _check_answer(str(configured))
         yield str(configured)
         return
     home.mkdir(parents=True, exist_ok=True)
@@ -120,19 +84,19 @@ class _Server:
         """Wait until the server answers, then start a thread that restarts it whenever it exits.
 
         Raises:
-            ServerError: it does not answer in time.
+            UserError: it does not answer in time.
         """
         deadline = time.monotonic() + START_TIMEOUT_SECONDS
         while time.monotonic() < deadline:
             if self._process.poll() is not None:
-                raise ServerError(f"the Prefect server stopped at once; see {self.log}")
+                raise UserError(f"the Prefect server stopped at once; see {self.log}")
             try:
                 with urllib.request.urlopen(f"{self.address}/health", timeout=2):
                     threading.Thread(target=self._restart, daemon=True).start()
                     return
             except (urllib.error.URLError, OSError):
                 time.sleep(0.25)
-        raise ServerError(f"the Prefect server did not start within {START_TIMEOUT_SECONDS:.0f} s; see {self.log}")
+        raise UserError(f"the Prefect server did not start within {START_TIMEOUT_SECONDS:.0f} s; see {self.log}")
 
     def stop(self) -> None:
         """Terminate the server, and kill it if it has not exited after 15 seconds."""
@@ -161,19 +125,35 @@ class _Server:
             _log.error("the Prefect server was killed again, and will not be restarted: see %s", self.log)
 
 
-def _check_reachable(api: str) -> None:
-    """Check that the server accepts connections; Prefect itself would print three chained tracebacks."""
-    place = urlsplit(api)
-    proxied = {place.scheme, "all"} & urllib.request.getproxies().keys()
-    if place.hostname is None or (proxied and not urllib.request.proxy_bypass(place.hostname)):
-        return
+def _ignore_proxies() -> None:
+    """Make Prefect's client ignore all proxies, and every other library those for this machine."""
+    connect_directly_to_this_machine()
+    if (given := os.environ.get("no_proxy", "*")) != "*":
+        os.environ["no_proxy"] = os.environ["NO_PROXY"] = f"{given},{NO_HTTPX}"
+
+
+def _check_answer(address: str) -> None:
+    """Check that the server answers an API request; Prefect itself would report a failure in chained tracebacks.
+
+    Raises:
+        UserError: no Prefect server answers at the address, or it refuses this user.
+    """
+    from prefect.client.orchestration import get_client
+    from prefect.settings import PREFECT_API_REQUEST_TIMEOUT, PREFECT_CLIENT_MAX_RETRIES, temporary_settings
+
+    impatient = {PREFECT_CLIENT_MAX_RETRIES: 1, PREFECT_API_REQUEST_TIMEOUT: ANSWER_TIMEOUT_SECONDS}
     try:
-        port = place.port or (443 if place.scheme == "https" else 80)
-        socket.create_connection((place.hostname, port), timeout=CONNECT_TIMEOUT_SECONDS).close()
-    except OSError as error:
-        raise ServerError(
-            f"the Prefect server at {api} does not answer ({error}): start it, or choose another one (PREFECT_API_URL, "
-            "prefect profile use)"
+        with temporary_settings(impatient), get_client(sync_client=True) as client:
+            client.read_flows(limit=1)
+    except ImportError as error:
+        raise UserError(
+            f"Prefect cannot reach {address} through your SOCKS proxy: pip install 'httpx[socks]'"
+        ) from error
+    except Exception as error:  # those of Prefect, httpx and pydantic have no common base
+        reason = first_line(error).partition(" for url ")[0]
+        raise UserError(
+            f"there is no Prefect server at {address} that accepts this user ({reason}): start it, correct "
+            "PREFECT_API_URL or your Prefect profile, or set none to have a server started"
         ) from error
 
 

@@ -9,22 +9,23 @@ from contextlib import nullcontext
 
 import pytest
 
-import flows
+from crossfade.core.errors import UserError
+from crossfade.pipeline.engines import flow_run
 from flows import benchmark
 
 pytestmark = pytest.mark.slow
 
 
 def test_a_second_flow_waits_and_says_for_whom(tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr(flows, "HOME", tmp_path)
+    monkeypatch.setattr(flow_run, "HOME", tmp_path)
     order = []
 
     def work_too():
-        with flows.alone():
+        with flow_run.alone():
             order.append("second")
 
     second = threading.Thread(target=work_too)
-    with flows.alone():
+    with flow_run.alone():
         second.start()
         printed, deadline = "", time.monotonic() + 20
         while not printed and time.monotonic() < deadline:
@@ -40,20 +41,20 @@ def test_a_disk_without_file_locks_does_not_stop_a_flow(tmp_path, monkeypatch, c
     def refuse(*_):
         raise OSError(errno.ENOSYS, "Function not implemented")
 
-    monkeypatch.setattr(flows, "HOME", tmp_path)
+    monkeypatch.setattr(flow_run, "HOME", tmp_path)
     monkeypatch.setattr(fcntl, "flock", refuse)
-    with flows.alone():
+    with flow_run.alone():
         assert "no file locks" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("caller", [nullcontext, flows.alone], ids=["worker", "command"])
+@pytest.mark.parametrize("caller", [nullcontext, flow_run.alone], ids=["worker", "command"])
 def test_the_flow_holds_the_lock_whoever_starts_it(tmp_path, monkeypatch, caller):
     def first_step():
-        with (flows.HOME / "flow.lock").open() as other, pytest.raises(BlockingIOError):
+        with (flow_run.HOME / "flow.lock").open() as other, pytest.raises(BlockingIOError):
             fcntl.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        raise benchmark.GraphError("locked")
+        raise UserError("locked")
 
-    monkeypatch.setattr(flows, "HOME", tmp_path / ".prefect")
+    monkeypatch.setattr(flow_run, "HOME", tmp_path / ".prefect")
     monkeypatch.setattr(benchmark, "update_versions", first_step)
     with caller():
         assert benchmark.benchmark.fn().message == "locked"

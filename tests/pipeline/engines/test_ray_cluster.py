@@ -2,8 +2,8 @@
 
 import pytest
 
-from tasks.graph import Resources
-from tasks.ray_cluster import waiting_notice
+from crossfade.pipeline.engines.graph import Resources
+from crossfade.pipeline.engines.ray_cluster import waiting_notice
 
 NEEDS = Resources(gpu=1, memory=8)
 ENOUGH = {"CPU": 4.0, "GPU": 1.0, "memory": 8.0 * 2**30}

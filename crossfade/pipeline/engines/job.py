@@ -1,4 +1,4 @@
-"""Runs one stage on a cluster node: ``python -m tasks.job STAGE [COMMAND …]``, for Slurm and Ray.
+"""Run one stage on a node of Slurm or Ray: ``python -m crossfade.pipeline.engines.job STAGE [COMMAND …]``.
 
 It exits only after all processes of the stage have. A scheduler kills whatever remains when its job ends, which could
 be a training that is writing a checkpoint.
@@ -10,9 +10,8 @@ import subprocess
 import sys
 from contextlib import suppress
 
-from tasks.engine import environment
-from tasks.graph import REPRO, release
-from tasks.threads import ended_with_this
+from crossfade.pipeline.engines.base import ended_with_this, environment
+from crossfade.pipeline.engines.graph import REPRO, release
 
 
 def main() -> None:

@@ -1,10 +1,9 @@
-"""Run `dvc repro` for one stage: ``python -m tasks.repro STAGE``.
+"""Run `dvc repro` for one stage: ``python -m crossfade.pipeline.engines.repro STAGE``.
 
 Only that stage's entry in dvc.lock is rewritten, and the file is replaced atomically. DVC itself rewrites the whole
 file in place after every stage, which takes half a minute with 5,000 stages and leaves it incomplete after a kill.
 """
 
-import os
 import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
@@ -17,6 +16,8 @@ import yaml
 from dvc import dvcfile, rwlock
 from dvc.cli import main
 from dvc.utils.serialize import dumps_yaml, load_yaml
+
+from crossfade.core.files import atomic_path
 
 COMMAND = ("--wait-for-lock", "repro", "--single-item")
 """DVC's command-line arguments, to which the stage's name is appended."""
@@ -83,9 +84,8 @@ def _split_entries(text: str) -> tuple[str, dict[str, str], str] | None:
 
 def replace_text(file: Path, text: str) -> None:
     """Replace a file's content atomically, so that a kill leaves either the old or the new text."""
-    part = file.with_name(f".{os.getpid()}.part")
-    part.write_text(text, encoding="utf-8")
-    part.replace(file)
+    with atomic_path(file) as temporary:
+        temporary.write_text(text, encoding="utf-8")
 
 
 def release_known(release: Callable[..., None], users: object, process: object, paths: Iterable[str]) -> None:

@@ -1,11 +1,10 @@
 """Where the stages of a flow run: in processes of this machine, in jobs of Slurm, or on a Ray cluster."""
 
-from tasks.engine import LOGS, POLL_SECONDS, Engine, EngineError, Log, environment
-from tasks.ray_cluster import Ray
-from tasks.slurm import Slurm
-from tasks.threads import Threads, visible_gpus
-
-__all__ = ["LOGS", "POLL_SECONDS", "Engine", "EngineError", "Log", "choose", "environment"]
+from crossfade.core.errors import UserError
+from crossfade.pipeline.engines.base import Engine
+from crossfade.pipeline.engines.ray_cluster import Ray
+from crossfade.pipeline.engines.slurm import Slurm
+from crossfade.pipeline.engines.threads import Threads, visible_gpus
 
 
 def choose(
@@ -26,18 +25,18 @@ def choose(
         shared_disk: whether all machines work in the same folder; otherwise results travel through DVC's remote.
 
     Raises:
-        EngineError: there is no such engine here, or an option does not belong to it.
+        UserError: there is no such engine here, or an option does not belong to it.
     """
     name, _, options = on.partition(":")
     if name not in ("threads", "slurm", "ray"):
-        raise EngineError(f"--on {on} is unknown: choose threads, slurm, slurm:partition=NAME, ray or ray:ADDRESS")
+        raise UserError(f"--on {on} is unknown: choose threads, slurm, slurm:partition=NAME, ray or ray:ADDRESS")
     if name != "threads" and (gpus is not None or threads is not None):
-        raise EngineError(
+        raise UserError(
             "--gpus and --threads apply to this machine only: on a cluster, set a stage's resources in its `meta` in "
             "dvc.yaml"
         )
     if name != "ray" and not shared_disk:
-        raise EngineError(
+        raise UserError(
             "--no-shared-disk belongs to --on ray: Slurm jobs and local stages always share the project's folder"
         )
     if name == "slurm":
@@ -45,8 +44,8 @@ def choose(
     if name == "ray":
         return Ray(options, workers, shared_disk)
     if options:
-        raise EngineError(f"--on {on}: threads takes no options here: use --workers, --gpus and --threads")
+        raise UserError(f"--on {on}: threads takes no options here: use --workers, --gpus and --threads")
     found = visible_gpus(gpus)
     if gpus is not None and len(found) < gpus:
-        raise EngineError(f"--gpus {gpus}, but {len(found)} are found (CUDA_VISIBLE_DEVICES, nvidia-smi)")
+        raise UserError(f"--gpus {gpus}, but {len(found)} are found (CUDA_VISIBLE_DEVICES, nvidia-smi)")
     return Threads(workers, found if found or gpus == 0 else None, threads)

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from helpers.slow_project import create, settings
 
-from tasks.exchange import pack, pack_inputs, pull, push, unpack
-from tasks.graph import REPRO, is_done, read_graph
+from crossfade.pipeline.engines.exchange import pack, pack_inputs, pull, push, unpack
+from crossfade.pipeline.engines.graph import REPRO, is_done, read_graph
 
 pytestmark = pytest.mark.slow
 

@@ -21,11 +21,13 @@ from dvc.stage import PipelineStage
 from dvc.stage.exceptions import StageNotFound
 from dvc.utils.serialize import load_yaml
 
-from tasks.repro import COMMAND, modify_lock, replace_text
+from crossfade.core.errors import UserError
+from crossfade.pipeline.engines.repro import COMMAND, modify_lock, replace_text
 
 DVC = (str(Path(sys.executable).with_name("dvc")), "--wait-for-lock")
 
-REPRO = (sys.executable, "-m", "tasks.repro")
+REPRO_MODULE = "crossfade.pipeline.engines.repro"
+REPRO = (sys.executable, "-m", REPRO_MODULE)
 """The command that runs `dvc repro` for one stage, whose name must be appended."""
 
 LOADER_GIB = 0.5
@@ -33,10 +35,6 @@ LOADER_GIB = 0.5
 
 _DVC_API_LOCK = threading.Lock()
 """Serializes calls of DVC's Python API, which is not thread-safe."""
-
-
-class GraphError(Exception):
-    """The graph cannot be run: dvc.yaml or params.yaml is not valid, or a target is not in it."""
 
 
 @dataclass(frozen=True)
@@ -78,17 +76,17 @@ class Resources:
         params.yaml that it depends on has these values.
 
         Raises:
-            GraphError: a value is not a number.
+            UserError: a value is not a number.
         """
         if (condition := meta.get("gpu_if")) is not None:
             if not isinstance(condition, Mapping):
-                raise GraphError(f"dvc.yaml: `gpu_if` in the meta of {stage} must look like {{estimator: raft}}")
+                raise UserError(f"dvc.yaml: `gpu_if` in the meta of {stage} must look like {{estimator: raft}}")
             met = any(isinstance(section, Mapping) and condition.items() <= section.items() for section in sections)
             meta = {**meta, "gpu": meta.get("gpu", 1) if met else 0}
         given = {name: meta[name] for name in cls.__dataclass_fields__ if name in meta}
         for name, value in given.items():
             if not isinstance(value, int | float) or value < 0 or (name in ("gpu", "cpus") and value != int(value)):
-                raise GraphError(
+                raise UserError(
                     f"dvc.yaml: `{name}: {value}` in the meta of {stage} is not a valid amount: give a number of at "
                     "least 0, and a whole one for gpu and cpus"
                 )
@@ -124,6 +122,10 @@ class Stage:
         """Return whether it need not run."""
         return Path(self.result).exists() if self.command else is_done(self.name)
 
+    def job(self) -> list[str]:
+        """Return the command that runs it on a node of a cluster."""
+        return [sys.executable, "-m", "crossfade.pipeline.engines.job", self.name, *self.command]
+
     def release(self) -> None:
         """Release the locks of DVC that it has left if it was killed."""
         if not self.command:
@@ -131,10 +133,10 @@ class Stage:
 
 
 def update_versions() -> None:
-    """Update artifacts/versions.json in a subprocess, because the flows do not import the library.
+    """Run the stage `versions`, which finds changed data, in a process of its own because it may load torch.
 
     Raises:
-        GraphError: params.yaml or paths.yaml is not valid.
+        UserError: params.yaml or paths.yaml is not valid.
     """
     if not Path("params.yaml").is_file():
         return
@@ -142,14 +144,14 @@ def update_versions() -> None:
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
         lines = done.stderr.strip().splitlines() or [f"stages.versions ended with status {done.returncode}"]
-        raise GraphError(lines[-1].removeprefix("error: "))
+        raise UserError(lines[-1].removeprefix("error: "))
 
 
 def read_graph(targets: tuple[str, ...] = ()) -> list[Stage]:
     """Return the stages needed for `targets` (default: all stages) in topological order.
 
     Raises:
-        GraphError: a target does not exist, or dvc.yaml is not valid.
+        UserError: a target does not exist, or dvc.yaml is not valid.
     """
     try:
         with Repo() as repo:
@@ -172,7 +174,9 @@ def read_graph(targets: tuple[str, ...] = ()) -> list[Stage]:
                 if stage in stages
             ]
     except DvcException as error:
-        raise GraphError(" ".join(str(error).split())) from error
+        reason = " ".join(str(error).split())
+        hint = ": type git init, then start again" if "not a git repository" in reason else ""
+        raise UserError(f"{reason}{hint}") from error
 
 
 def is_done(*names: str) -> bool:
@@ -212,7 +216,7 @@ def release(name: str) -> None:
     """Release the file locks that a killed stage still holds in DVC's rwlock file.
 
     That file identifies processes by id, which is meaningless on another machine: DVC would wait for an unrelated
-    process with the same id. Only locks that were taken through `tasks.repro` are released.
+    process with the same id. Only locks that were taken through `REPRO` are released.
     """
     ended = " ".join([*COMMAND, name])
 
@@ -287,7 +291,7 @@ def _keep_whole_entries(lock: Path, read: Callable[[], object]) -> None:
 def _is_dvc_running(repo: Repo) -> bool:
     for process in psutil.process_iter(["cwd", "cmdline"]):
         words = process.info["cmdline"] or ()
-        if process.info["cwd"] == repo.root_dir and any(Path(word).name in ("dvc", "tasks.repro") for word in words):
+        if process.info["cwd"] == repo.root_dir and any(Path(word).name in ("dvc", REPRO_MODULE) for word in words):
             return True
     return False
 
@@ -300,4 +304,4 @@ def _resolve_target(repo: Repo, target: str) -> list[Any]:
         try:
             return [out.stage for out in repo.find_outs_by_path(target)]
         except OutputNotFoundError:
-            raise GraphError(f"'{target}' is neither a stage nor an output in dvc.yaml: see dvc stage list") from None
+            raise UserError(f"'{target}' is neither a stage nor an output in dvc.yaml: see dvc stage list") from None

@@ -13,10 +13,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, final
 
-from tasks.engine import POLL_SECONDS, Engine, EngineError, Log, environment
-from tasks.exchange import Parcel, pack, pack_inputs, pull, push, unpack
-from tasks.graph import Resources, Stage
-from tasks.threads import Threads, ended_with_this
+from crossfade.core.errors import UserError, first_line
+from crossfade.pipeline.engines.base import POLL_SECONDS, Engine, Log, ended_with_this, environment
+from crossfade.pipeline.engines.exchange import Parcel, pack, pack_inputs, pull, push, unpack
+from crossfade.pipeline.engines.graph import Resources, Stage
+from crossfade.pipeline.engines.threads import Threads
 
 STOP_TIMEOUT_SECONDS = 60.0
 """Seconds that interrupted stages may take to save their state."""
@@ -64,24 +65,23 @@ class Ray(Engine):
                 results travel through DVC's remote.
 
         Raises:
-            EngineError: Ray is not installed, or there is no cluster.
+            UserError: Ray is not installed, or there is no cluster.
         """
         try:
             import ray
         except ImportError:
-            raise EngineError("--on ray needs Ray: pip install 'crossfade[ray]'") from None
+            raise UserError("--on ray needs Ray: pip install 'crossfade[ray]'") from None
         self._ray, self._shared_disk = ray, shared_disk
-        project = str(Path(__file__).resolve().parents[1])  # at this path on every machine, and not installed
-        path = f"{project}{os.pathsep}{os.environ.get('PYTHONPATH', '')}".rstrip(os.pathsep)
+        # Ray's workers import this module, so they must find crossfade wherever this process has.
+        found_by = {name: os.environ[name] for name in os.environ.keys() & {"PYTHONPATH"}}
         try:
             if not ray.is_initialized():
                 ray.init(
                     address=address or "auto", log_to_driver=False, logging_level=logging.ERROR,
-                    runtime_env={"env_vars": {"PYTHONPATH": path}},
+                    runtime_env={"env_vars": found_by},
                 )  # fmt: skip
         except (ConnectionError, RuntimeError, ValueError) as error:
-            reason = (str(error).splitlines() or [type(error).__name__])[0]
-            raise EngineError(f"--on ray:{address}: no cluster answers ({reason}): see ray start") from error
+            raise UserError(f"--on ray:{address}: no cluster answers ({first_line(error)}): see ray start") from error
         self._places: AbstractContextManager[object] = threading.BoundedSemaphore(workers) if workers else nullcontext()
         self._lock, self._stopped = threading.Lock(), False
         self._running: set[Any] = set()
@@ -97,7 +97,7 @@ class Ray(Engine):
             done = subprocess.run(push(), capture_output=True, text=True, check=False)
             if done.returncode:
                 reason = (done.stderr.strip().splitlines() or ["no reason given"])[-1].removeprefix("ERROR: ")
-                raise EngineError(
+                raise UserError(
                     f"--no-shared-disk: DVC cannot push to its remote ({reason}): see dvc remote add --default"
                 )
 
@@ -123,7 +123,7 @@ class Ray(Engine):
             inputs = None if self._shared_disk else pack_inputs(stage, self._stages)
             with self._lock:
                 if self._stopped:
-                    raise EngineError("the flow was interrupted")
+                    raise UserError("the flow was interrupted")
                 job = task.remote(stage, str(Path.cwd()), self._printed, carried, inputs)
                 self._running.add(job)
             try:
@@ -132,9 +132,9 @@ class Ray(Engine):
                 yield from self._ray.get(self._printed.take.remote(stage.name))
                 result = self._ray.get(job)
             except self._ray.exceptions.TaskCancelledError:
-                raise EngineError("it was canceled") from None
+                raise UserError("it was canceled") from None
             except self._ray.exceptions.RayError as error:
-                yield f"Ray could not run it: {(str(error).splitlines() or [type(error).__name__])[0]}"
+                yield f"Ray could not run it: {first_line(error)}"
                 return
             finally:
                 self._running.discard(job)
@@ -179,7 +179,7 @@ def _run(stage: Stage, folder: str, printed: Any, variables: dict[str, str], inp
         inputs: the stage's inputs if no disk is shared; its outputs are then returned, unless it failed.
     """
     os.chdir(folder)
-    commands = [[sys.executable, "-m", "tasks.job", stage.name, *stage.command]]
+    commands = [stage.job()]
     if inputs is not None:
         unpack(inputs)
         commands = [*([pull(inputs.recorded)] if inputs.recorded else []), *commands, push([stage.name])]

@@ -8,9 +8,9 @@ from subprocess import CompletedProcess
 import pytest
 import yaml
 
-from tasks import slurm
-from tasks.engine import EngineError
-from tasks.graph import Resources, Stage
+from crossfade.core.errors import UserError
+from crossfade.pipeline.engines import slurm
+from crossfade.pipeline.engines.graph import Resources, Stage
 
 STAGE = Stage("adapt", (), (), (), Resources(resumes=True), local=False, alone=False)
 
@@ -42,8 +42,8 @@ def answers(tmp_path, monkeypatch):
 
     monkeypatch.setattr(slurm, "_call", call)
     monkeypatch.setattr(slurm, "POLL_SECONDS", 0.0)
-    monkeypatch.setattr("tasks.graph.release", lambda _: None)
-    monkeypatch.setattr("tasks.graph.is_done", lambda _: True)
+    monkeypatch.setattr("crossfade.pipeline.engines.graph.release", lambda _: None)
+    monkeypatch.setattr("crossfade.pipeline.engines.graph.is_done", lambda _: True)
     given["jobs"] = jobs
     return given
 
@@ -57,7 +57,7 @@ def test_a_job_whose_number_was_lost_on_the_way_is_not_submitted_again(answers):
 
 @pytest.mark.parametrize("name", ["pretrain", "teach", "candidates", "adapt", "continue"])
 def test_every_stage_that_trains_goes_on_after_its_time_limit(name, answers):
-    meta = yaml.safe_load((Path(__file__).parents[2] / "dvc.yaml").read_text())["stages"][name]["meta"]
+    meta = yaml.safe_load((Path(__file__).parents[3] / "dvc.yaml").read_text())["stages"][name]["meta"]
     answers["sbatch"] = ["", ""]
     answers["squeue"] = [("TIMEOUT", "TimeLimit"), ("TIMEOUT", "TimeLimit"), ("COMPLETED", "None")]
     list(slurm.Slurm().run(replace(STAGE, resources=Resources(resumes=meta.get("resumes", False)))))
@@ -96,7 +96,7 @@ JOBS = "sbatch: error: AssocMaxSubmitJobLimit\nsbatch: error: Batch job submissi
 def test_a_flow_is_refused_only_for_what_can_never_be(answers, test, real, refused):
     """`sbatch --test-only` considers neither nodes that are down nor jobs that will end; sbatch itself does."""
     answers["test"], answers["sbatch"] = test, [*real]
-    with pytest.raises(EngineError, match="Slurm refuses adapt: ") if refused else nullcontext():
+    with pytest.raises(UserError, match="Slurm refuses adapt: ") if refused else nullcontext():
         slurm.Slurm().check([STAGE])
     assert answers["canceled"] == (["1"] if real == [""] else [])
 

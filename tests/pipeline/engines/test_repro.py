@@ -10,7 +10,7 @@ from dvc import rwlock
 from dvc.utils.serialize import dump_yaml, load_yaml, modify_yaml
 from helpers.slow_project import create, settings
 
-from tasks.repro import modify_lock, release_known
+from crossfade.pipeline.engines.repro import modify_lock, release_known
 
 pytestmark = pytest.mark.slow
 
@@ -80,12 +80,12 @@ def test_a_file_that_another_program_has_formatted_keeps_its_stages(tmp_path, st
 
 
 def test_dvc_uses_what_is_replaced_in_it(tmp_path):
-    """Checked with DVC 3.67.1. A later version that fails here needs another `tasks.repro.adapt_dvc`, or none."""
+    """Checked with DVC 3.67.1. A later version that fails here needs another `adapt_dvc`, or none."""
     program = """
 import sys
 from dvc import dvcfile, rwlock
 from dvc.cli import main
-from tasks import repro
+from crossfade.pipeline.engines import repro
 
 called = set()
 repro.adapt_dvc()

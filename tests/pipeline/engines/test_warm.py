@@ -12,11 +12,11 @@ import pytest
 import torch
 from helpers.slow_project import wait_for
 
-from tasks import threads, warm_server
-from tasks.engine import EngineError
-from tasks.graph import Resources, Stage
-from tasks.threads import Threads
-from tasks.warm import warm_python
+from crossfade.core.errors import UserError
+from crossfade.pipeline.engines import threads, warm_server
+from crossfade.pipeline.engines.graph import Resources, Stage
+from crossfade.pipeline.engines.threads import Threads
+from crossfade.pipeline.engines.warm import warm_python
 
 pytestmark = [
     pytest.mark.slow,
@@ -161,7 +161,7 @@ def test_there_is_none_where_a_socket_cannot_be(tmp_path, monkeypatch):
 
 def test_a_wrong_value_of_the_switch_is_refused(monkeypatch):
     monkeypatch.setenv("CROSSFADE_FORK_SERVER", "0")
-    with pytest.raises(EngineError, match="CROSSFADE_FORK_SERVER is '0': set it to on or off"):
+    with pytest.raises(UserError, match="CROSSFADE_FORK_SERVER is '0': set it to on or off"):
         Threads()
 
 

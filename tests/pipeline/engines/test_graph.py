@@ -10,11 +10,11 @@ from dvc.dvcfile import Lockfile
 from dvc.repo import Repo
 
 from crossfade.core.files import part_of
-from tasks.graph import _repair
+from crossfade.pipeline.engines.graph import _repair
 
 pytestmark = pytest.mark.slow
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 
 
 @pytest.fixture

@@ -1,7 +1,7 @@
 """A fork server for local stages: one process imports torch and the other large libraries, and stages fork from it.
 
-This saves seconds of imports in every stage (`python -m benchmarks.fork_server`); `CROSSFADE_FORK_SERVER=off` disables
-it. The commands in dvc.yaml stay unchanged: a script named `python` comes first in their $PATH, hands the project's
+This saves seconds of imports in every stage (see benchmarks/speed/fork_server.py); `CROSSFADE_FORK_SERVER=off` disables
+it. The commands in dvc.yaml stay unchanged: a script named `python` comes first in their $PATH, hands the pipeline's
 modules to the server, and runs the real Python for everything else.
 """
 
@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-PACKAGES = ("stages", "tasks", "crossfade")
+PACKAGES = ("stages", "crossfade")
 """The packages whose modules are forked from the server when they are run with `python -m`."""
 
 MAX_ADDRESS_BYTES = 107

@@ -2,13 +2,14 @@
 
 import os
 import re
+import shutil
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 
-from tasks.graph import Stage
+from crossfade.pipeline.engines.graph import Stage
 
 LOGS = Path(".prefect/stages")
 """The folder for the logs of stages on other machines; a log is deleted when its stage has succeeded."""
@@ -17,12 +18,8 @@ POLL_SECONDS = 2.0
 """Seconds between two status checks of a stage that runs on another machine."""
 
 NO_HTTPX = " *"
-"""A suffix of $no_proxy that makes httpx, and no other library, ignore all proxies. Prefect's client uses httpx to
+"""An entry of $no_proxy that makes httpx, and no other library, ignore all proxies. Prefect's client uses httpx to
 reach a server on this machine and would otherwise fail on a SOCKS proxy, which stages may still need."""
-
-
-class EngineError(Exception):
-    """A stage failure that must not be retried: the stage was canceled, or its resources do not exist."""
 
 
 class Engine(ABC):
@@ -37,7 +34,7 @@ class Engine(ABC):
         """Check, before any stage runs, that the resources which the stages request exist.
 
         Raises:
-            EngineError: a stage requests more than there is.
+            UserError: a stage requests more than there is.
         """
 
     @abstractmethod
@@ -47,7 +44,7 @@ class Engine(ABC):
         Returning does not mean that the stage succeeded; `Stage.is_done` tells that.
 
         Raises:
-            EngineError: the stage was canceled, or its resources do not exist.
+            UserError: the stage was canceled, or its resources do not exist, so that it must not be retried.
         """
 
     @abstractmethod
@@ -60,8 +57,14 @@ def environment(cpus: int) -> dict[str, str]:
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ.get('PATH', '')}"
     variables = {**dict.fromkeys(("OMP_NUM_THREADS", "CROSSFADE_WORKERS"), str(cpus)), **os.environ, "PATH": path}
     for name in variables.keys() & {"no_proxy", "NO_PROXY"}:
-        variables[name] = variables[name].removesuffix(f",{NO_HTTPX}")
+        variables[name] = variables[name].replace(f",{NO_HTTPX}", "")
     return variables
+
+
+def ended_with_this(command: Sequence[str]) -> list[str]:
+    """Wrap a command so that it gets SIGTERM when the starting thread dies, even by SIGKILL (Linux only)."""
+    setpriv = shutil.which("setpriv") if sys.platform == "linux" else None
+    return [*([setpriv, "--pdeathsig", "TERM"] if setpriv else []), *command]
 
 
 class Log:

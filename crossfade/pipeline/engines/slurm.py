@@ -9,7 +9,6 @@ import os
 import re
 import shlex
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Generator, Iterator, Sequence
@@ -19,8 +18,9 @@ from itertools import count
 from pathlib import Path
 from typing import final
 
-from tasks.engine import LOGS, POLL_SECONDS, Engine, EngineError, Log
-from tasks.graph import Stage
+from crossfade.core.errors import UserError
+from crossfade.pipeline.engines.base import LOGS, POLL_SECONDS, Engine, Log
+from crossfade.pipeline.engines.graph import Stage
 
 CHECKPOINT_NOTICE_SECONDS = 120
 """Seconds before its time limit at which a resumable stage is told to write a checkpoint."""
@@ -74,11 +74,11 @@ class Slurm(Engine):
             workers: jobs that wait or run at once; None = any number.
 
         Raises:
-            EngineError: an option has no value, or there is no Slurm here.
+            UserError: an option has no value, or there is no Slurm here.
         """
         given = re.split(r",(?=[\w-]+=)", options) if options else []
         if without := [option for option in given if "=" not in option]:
-            raise EngineError(f"--on slurm:{options}: '{without[0]}' has no value: write it as partition={without[0]}")
+            raise UserError(f"--on slurm:{options}: '{without[0]}' has no value: write it as partition={without[0]}")
         self._options = [f"--{option}" for option in given]
         self._places: AbstractContextManager[object] = threading.BoundedSemaphore(workers) if workers else nullcontext()
         self._stopped = threading.Event()
@@ -89,7 +89,7 @@ class Slurm(Engine):
         _call("sbatch", "--version")
 
     def check(self, stages: Sequence[Stage]) -> None:
-        """Have Slurm validate each distinct resource request, and raise an EngineError if it refuses one."""
+        """Have Slurm validate each distinct resource request, and raise a UserError if it refuses one."""
         for needs in dict.fromkeys(stage.resources for stage in stages):
             first = next(stage for stage in stages if stage.resources == needs)
             request = ("sbatch", "--parsable", "--output=/dev/null", *self._requests(first))
@@ -109,13 +109,11 @@ class Slurm(Engine):
                 state = yield from self._follow(stage, number, log)
                 stage.release()
                 if state.startswith("CANCEL"):
-                    raise EngineError(f"job {number} was canceled")
+                    raise UserError(f"job {number} was canceled")
                 if state != "TIMEOUT" and not (state == "PREEMPTED" and stage.resources.resumes):
                     break
                 if not stage.resources.resumes:
-                    raise EngineError(
-                        f"job {number} reached its time limit: give {stage.name} more `hours` in dvc.yaml"
-                    )
+                    raise UserError(f"job {number} reached its time limit: give {stage.name} more `hours` in dvc.yaml")
             deadline = time.monotonic() + MAX_WAIT_SECONDS
             while not (done := stage.is_done()) and state == "COMPLETED" and time.monotonic() < deadline:
                 time.sleep(POLL_SECONDS)
@@ -167,7 +165,7 @@ class Slurm(Engine):
     def _submit(self, stage: Stage) -> Generator[str, None, str]:
         """Submit a job and return its id; yields a notice if Slurm keeps rejecting it temporarily."""
         LOGS.mkdir(parents=True, exist_ok=True)
-        command = shlex.join([sys.executable, "-m", "tasks.job", stage.name, *stage.command])
+        command = shlex.join(stage.job())
         for attempt in count():
             with self._submitting:  # so that Slurm is asked no more often if many stages wait
                 if self._stopped.is_set():
@@ -187,7 +185,7 @@ class Slurm(Engine):
                 yield f"Slurm does not accept {stage.name} yet ({reason}): it is submitted again later"
             if number := self._find(stage.name):  # only the answer was lost
                 return number
-        raise EngineError("the flow was interrupted")
+        raise UserError("the flow was interrupted")
 
     def _requests(self, stage: Stage) -> list[str]:
         """Translate a stage's resources into options of sbatch."""
@@ -222,7 +220,7 @@ class Slurm(Engine):
                 self._looked = time.monotonic()
                 while (done := _call(*command)).returncode and not self._stopped.wait(POLL_SECONDS):
                     if not UNREACHABLE.search(done.stderr):
-                        raise EngineError(f"squeue fails: {_first_error_line(done.stderr)}")
+                        raise UserError(f"squeue fails: {_first_error_line(done.stderr)}")
                 rows = (line.split("\t") for line in done.stdout.splitlines())
                 self._jobs = {number: _Job(*fields) for number, *fields in rows}
             return self._jobs
@@ -232,13 +230,13 @@ def _call(*command: str, script: str | None = None) -> subprocess.CompletedProce
     """Run a Slurm command in this process's environment, without CUDA_VISIBLE_DEVICES.
 
     Raises:
-        EngineError: there is no such command.
+        UserError: there is no such command.
     """
     variables = {name: value for name, value in os.environ.items() if name != "CUDA_VISIBLE_DEVICES"}
     try:
         return subprocess.run(command, input=script, env=variables, capture_output=True, text=True, check=False)
     except FileNotFoundError:
-        raise EngineError(
+        raise UserError(
             f"there is no command `{command[0]}`: start the flow on a machine that submits to Slurm"
         ) from None
 
@@ -262,9 +260,9 @@ def _hint(number: str, job: _Job) -> str | None:
     return None
 
 
-def _refusal(stage: Stage, reason: str) -> EngineError:
+def _refusal(stage: Stage, reason: str) -> UserError:
     cause = f"{_first_error_line(reason)}: correct its `meta` in dvc.yaml, or the options of --on"
-    return EngineError(f"Slurm refuses {stage.name}: {cause}")
+    return UserError(f"Slurm refuses {stage.name}: {cause}")
 
 
 def _first_error_line(printed: str) -> str:

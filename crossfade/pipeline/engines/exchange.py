@@ -4,13 +4,13 @@ Small files travel in the flow's messages: dvc.yaml, params.yaml, entries of dvc
 false`. All other outputs go through the DVC remote.
 """
 
-import os
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from tasks.graph import DVC, Stage, read_lock, write_lock
+from crossfade.core.files import atomic_path
+from crossfade.pipeline.engines.graph import DVC, Stage, read_lock, write_lock
 
 SETTINGS = ("dvc.yaml", "params.yaml", "paths.yaml", "artifacts/versions.json")
 
@@ -48,10 +48,8 @@ def unpack(parcel: Parcel) -> None:
         if content is None:
             path.mkdir(parents=True, exist_ok=True)
         elif not path.is_file() or path.read_bytes() != content:
-            path.parent.mkdir(parents=True, exist_ok=True)
-            part = path.with_name(f".{path.name}.{os.getpid()}.part")
-            part.write_bytes(content)
-            part.replace(path)
+            with atomic_path(path) as temporary:
+                temporary.write_bytes(content)
     write_lock(parcel.recorded)
 
 

@@ -4,16 +4,18 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import ClassVar, final
 
-from tasks.engine import Engine, EngineError, environment
-from tasks.graph import REPRO, Stage
-from tasks.warm import warm_python
+from crossfade.core.cores import available_cores
+from crossfade.core.environment import is_on
+from crossfade.core.errors import UserError
+from crossfade.pipeline.engines.base import Engine, ended_with_this, environment
+from crossfade.pipeline.engines.graph import REPRO, Stage
+from crossfade.pipeline.engines.warm import warm_python
 
 GRACE_SECONDS = 10.0
 """Seconds that an interrupted stage may take to end by itself."""
@@ -23,9 +25,6 @@ SUBMIT_WAIT_SECONDS = 2.0
 
 The wait must be bounded because a stage that is up to date never arrives.
 """
-
-CPU_LIMIT = Path("/sys/fs/cgroup/cpu.max")
-"""The container's CPU limit: microseconds of CPU time per period (or "max"), followed by the period."""
 
 
 @final
@@ -53,11 +52,11 @@ class Threads(Engine):
                 has of the GPUs, or all cores where no other stage can run.
 
         Raises:
-            EngineError: CROSSFADE_FORK_SERVER is neither "on" nor "off".
+            UserError: CROSSFADE_FORK_SERVER is neither "on" nor "off".
         """
         self._cores = available_cores()
         self._workers, self._gpus, self._total = workers or self._cores, list(gpus or ()), len(gpus or ())
-        self._forks = _fork_server_is_on() and not self._total  # a forked process cannot use CUDA
+        self._forks = is_on("CROSSFADE_FORK_SERVER", default=True) and not self._total  # a fork cannot use CUDA
         self._hidden = gpus is not None and not gpus
         self._threads, self._share = threads, max(1, self._cores // self._workers)
         self._change = threading.Condition()
@@ -145,11 +144,11 @@ class Threads(Engine):
         """Run a command with these environment variables, yielding the lines it prints.
 
         Raises:
-            EngineError: `stop` was called.
+            UserError: `stop` was called.
         """
         with self._change:
             if self._stopped:
-                raise EngineError("the flow was interrupted")
+                raise UserError("the flow was interrupted")
             process = subprocess.Popen(
                 ended_with_this(command), env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT, start_new_session=True, text=True, errors="replace",
@@ -177,26 +176,6 @@ class Threads(Engine):
                     with suppress(ProcessLookupError):  # it has just ended
                         os.killpg(process, signal_)
                 self._change.wait_for(lambda: not self._running, patience)
-
-
-def _fork_server_is_on() -> bool:
-    value = os.environ.get("CROSSFADE_FORK_SERVER", "on")
-    if value not in ("on", "off"):
-        raise EngineError(f"the environment variable CROSSFADE_FORK_SERVER is '{value}': set it to on or off")
-    return value == "on"
-
-
-def available_cores() -> int:
-    """Return the number of cores that this process may use, given its CPU affinity and its container's limit."""
-    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1  # not on macOS
-    quota, _, period = CPU_LIMIT.read_text(encoding="utf-8").partition(" ") if CPU_LIMIT.is_file() else ("max", "", "")
-    return cores if quota == "max" else max(1, min(cores, int(quota) // int(period)))
-
-
-def ended_with_this(command: Sequence[str]) -> list[str]:
-    """Wrap a command so that it gets SIGTERM when the starting thread dies, even by SIGKILL (Linux only)."""
-    setpriv = shutil.which("setpriv") if sys.platform == "linux" else None
-    return [*([setpriv, "--pdeathsig", "TERM"] if setpriv else []), *command]
 
 
 def visible_gpus(count: int | None) -> list[str]:

@@ -5,7 +5,7 @@ import shutil
 
 import mlflow
 
-from tasks import publish
+from crossfade.pipeline.engines.mlflow_link import link_to_runs
 
 
 def test_the_link_opens_the_runs_of_the_pair_by_miou(tmp_path, monkeypatch, empty_database):
@@ -15,13 +15,13 @@ def test_the_link_opens_the_runs_of_the_pair_by_miou(tmp_path, monkeypatch, empt
     number = client.create_experiment("street")
     page = f"#/experiments/{number}/runs?viewStateShareKey=miou&workflowType=machine_learning"
     monkeypatch.setenv("MLFLOW_TRACKING_URI", uri)
-    assert publish._runs("street") == f"http://127.0.0.1:5000/{page}"
+    assert link_to_runs("street") == f"http://127.0.0.1:5000/{page}"
     shown = json.loads(client.get_experiment(number).tags["mlflow.sharedViewState.miou"])
     assert shown["orderByKey"] in shown["selectedColumns"]
-    assert publish._runs("other") is None
+    assert link_to_runs("other") is None
     client.delete_experiment(number)
-    assert publish._runs("street") is None
+    assert link_to_runs("street") is None
     client.restore_experiment(number)
     monkeypatch.setenv("MLFLOW_TRACKING_URI", "http://ann:secret@server:5000/")
     monkeypatch.setattr(mlflow, "MlflowClient", lambda _: client)  # what that server would answer
-    assert publish._runs("street") == f"http://server:5000/{page}"
+    assert link_to_runs("street") == f"http://server:5000/{page}"

@@ -8,10 +8,11 @@ import time
 import psutil
 import pytest
 
-from tasks import threads as module
-from tasks.engines import EngineError, choose
-from tasks.graph import Resources, Stage
-from tasks.threads import Threads, visible_gpus
+from crossfade.core.errors import UserError
+from crossfade.pipeline.engines import threads as module
+from crossfade.pipeline.engines.choice import choose
+from crossfade.pipeline.engines.graph import Resources, Stage
+from crossfade.pipeline.engines.threads import Threads, visible_gpus
 
 pytestmark = pytest.mark.slow
 
@@ -40,7 +41,7 @@ def test_stopping_ends_running_commands_and_starts_no_others(heeds, monkeypatch)
     engine.stop()
     assert ended.wait(5)
     assert time.monotonic() - started < 5
-    with pytest.raises(EngineError, match="interrupted"):
+    with pytest.raises(UserError, match="interrupted"):
         next(engine.call(["true"], {}))
 
 
@@ -120,7 +121,8 @@ def test_options_count_more_than_the_environment(monkeypatch):
 
 def test_a_command_ends_with_an_engine_that_is_killed():
     code = (
-        "from tasks.threads import Threads; [*map(print, Threads().call(['sh', '-c', 'echo up; exec sleep 60'], {}))]"
+        "from crossfade.pipeline.engines.threads import Threads\n"
+        "[*map(print, Threads().call(['sh', '-c', 'echo up; exec sleep 60'], {}))]"
     )
     with subprocess.Popen([sys.executable, "-uc", code], stdout=subprocess.PIPE, text=True) as engine:
         assert engine.stdout.readline() == "up\n"
@@ -130,13 +132,9 @@ def test_a_command_ends_with_an_engine_that_is_killed():
     assert not command.is_running()
 
 
-@pytest.mark.parametrize(("limit", "cores"), [("max 100000", 16), ("800000 100000", 8), ("50000 100000", 1)])
-def test_a_containers_limit_counts_and_a_stage_gets_the_share_of_cores_that_it_has_of_the_gpus(
-    limit, cores, tmp_path, monkeypatch
-):
-    (tmp_path / "cpu.max").write_text(f"{limit}\n")
-    monkeypatch.setattr(module, "CPU_LIMIT", tmp_path / "cpu.max")
-    monkeypatch.setattr(module.os, "sched_getaffinity", lambda _: range(16))
+@pytest.mark.parametrize("cores", [16, 1])
+def test_a_stage_gets_the_share_of_cores_that_it_has_of_the_gpus(cores, monkeypatch):
+    monkeypatch.setattr(module, "available_cores", lambda: cores)
     monkeypatch.setattr(module, "environment", lambda cpus: {"cpus": cpus})
     monkeypatch.delenv("OMP_NUM_THREADS", raising=False)
     engine, given = Threads(gpus=["0", "1"]), []

@@ -1,0 +1,43 @@
+"""The link to a domain pair's runs in MLflow, sorted by mIoU."""
+
+import json
+import logging
+
+from crossfade.core.errors import first_line, without_credentials
+from crossfade.training.tracking.database import database_file, tracking_uri
+
+_log = logging.getLogger(__name__)
+
+LOCAL_UI = "http://127.0.0.1:5000"
+"""The address at which `mlflow ui` serves a project that has no tracking server."""
+
+MIOU = "metrics.`eval/miou`"
+VIEW = {"orderByKey": MIOU, "orderByAsc": False, "selectedColumns": ["attributes.`Duration`", MIOU]}
+"""The shared view of MLflow's experiment page, which sorts runs by mIoU; it is stored as a tag of the experiment."""
+
+
+def has_server() -> bool:
+    """Return whether runs are recorded on a server; otherwise a link opens only while `mlflow ui` is running."""
+    return tracking_uri().startswith("http")
+
+
+def link_to_runs(pair: str) -> str | None:
+    """Return the URL of a pair's runs in MLflow, or None if there are none or the server does not answer."""
+    uri = tracking_uri()
+    if (database := database_file(uri)) is not None and not database.is_file():
+        return None
+    from mlflow import MlflowClient
+
+    try:
+        client = MlflowClient(uri)
+        experiment = client.get_experiment_by_name(pair)
+        if experiment is None or experiment.lifecycle_stage == "deleted":
+            return None
+        client.set_experiment_tag(experiment.experiment_id, "mlflow.sharedViewState.miou", json.dumps(VIEW))
+    except Exception as error:  # MLflow's errors have no common base; the results themselves are complete
+        _log.warning("no link to MLflow: %s", without_credentials(first_line(error)))
+        return None
+    server = without_credentials(uri.rstrip("/")) if has_server() else LOCAL_UI
+    return (
+        f"{server}/#/experiments/{experiment.experiment_id}/runs?viewStateShareKey=miou&workflowType=machine_learning"
+    )
