@@ -2,7 +2,7 @@
 
 import logging
 import shutil
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -17,22 +17,15 @@ NOTE, FORMAT = "inputs.json", 2
 _log = logging.getLogger(__name__)
 
 
-def make_once(
-    folder: Path,
-    inputs: Mapping[str, Any],
-    make: Callable[[], object],
-    seems_whole: Callable[[Path], bool] = Path.is_dir,
-    scratch: Sequence[str] = (),
-) -> None:
+def make_once(folder: Path, inputs: Mapping[str, Any], make: Callable[[], object]) -> None:
     """Call `make` to fill a folder, unless the folder already holds the undamaged result for the same inputs.
 
     `inputs` are JSON values that determine the result. The readable files of an interrupted call with the same inputs
-    are kept, so that `make` can resume; files from other inputs, and a damaged result, are deleted first. `seems_whole`
-    judges a folder whose note has no checksums. `scratch` names subfolders that are no part of the result.
+    are kept, so that `make` can resume; files from other inputs, and a damaged result, are deleted first.
     """
     known = read_note(folder / NOTE) or {}
     is_same, is_done = up_to_date(known.get("inputs"), inputs), known.get("done", False)
-    damaged = find_damage(folder, seems_whole) if is_same and is_done else None
+    damaged = find_damage(folder) if is_same and is_done else None
     if damaged is not None:
         _log.warning("%s is damaged or missing, so its step is done again", damaged)
     if not is_same or damaged is not None:
@@ -44,12 +37,15 @@ def make_once(
     if not is_done:
         discard_unreadable(folder)
         make()
-        files = checksums(folder, without=(NOTE, *scratch))
+        files = checksums(folder, without=(NOTE,))
         write_json(folder / NOTE, {"format": FORMAT, "inputs": inputs, "done": True, "files": files}, checked=True)
 
 
 def find_damage(folder: Path, seems_whole: Callable[[Path], bool] = Path.is_dir) -> Path | None:
-    """Return what is damaged, missing or unfinished in a folder of `make_once`; None if its result is whole."""
+    """Return what is damaged, missing or unfinished in a folder of `make_once`; None if its result is whole.
+
+    `seems_whole` judges a folder whose note has no checksums.
+    """
     known = read_note(folder / NOTE) or {}
     if not known.get("done") or "inputs" not in known:
         return folder

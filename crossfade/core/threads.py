@@ -1,4 +1,4 @@
-"""Work on several frames at once, or beside another step, in threads.
+"""Work on several frames at once in threads.
 
 On a CPU, torch splits every operation among its threads and then waits for all of them. With the many small operations
 of one frame, the cores idle for much of the time. One frame for each core keeps them busy.
@@ -8,7 +8,7 @@ import copy
 import threading
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator
-from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from typing import TypeVar
 
@@ -87,29 +87,6 @@ def per_thread(value: Item) -> Callable[[], Item]:
         return found
 
     return own
-
-
-@contextmanager
-def in_background(task: Callable[[Callable[[], None]], object]) -> Iterator[None]:
-    """Run a task in a thread during a `with` block; at its end, wait for the task and raise any error of it.
-
-    The task must draw no random numbers. It gets a function to call now and then, which ends it if the block fails.
-    """
-    ended = threading.Event()
-
-    def check() -> None:
-        if ended.is_set():
-            raise CancelledError
-
-    with ThreadPoolExecutor(1, "background") as pool:
-        try:
-            future = pool.submit(task, check)
-            # The thread must end with the task: as long as it lives, OpenMP counts the cores as overloaded.
-            pool.shutdown(wait=False)
-            yield
-            future.result()
-        finally:
-            ended.set()
 
 
 @contextmanager

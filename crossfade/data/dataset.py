@@ -15,9 +15,9 @@ from torch import Tensor
 from torch.utils.data import Dataset
 
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
 from crossfade.data.input_size import InputSize, original_shape
-from crossfade.data.label_space import LabelSpace
+from crossfade.data.label_space import IGNORE, LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video, optical_flow_file
 from crossfade.data.scans import scan, stored
 from crossfade.media.images import read_image, read_label

@@ -4,7 +4,6 @@ import hashlib
 import json
 import math
 import multiprocessing
-import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -19,7 +18,6 @@ from numpy.typing import NDArray
 from crossfade.core.errors import UserError
 from crossfade.core.files import expanded, read_json, read_note, sha256, write_json
 from crossfade.core.progress import ProgressBar
-from crossfade.core.spacing import spread_evenly
 from crossfade.core.versions import OPTICAL_FLOW, up_to_date
 from crossfade.core.workers import in_processes
 from crossfade.data.dataset import resize_frame
@@ -30,7 +28,7 @@ from crossfade.data.published_optical_flow import Published, check_published
 from crossfade.media.images import split_ref
 from crossfade.media.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter, check_fits
 from crossfade.media.optical_flow.config import OpticalFlowConfig
-from crossfade.media.optical_flow.estimators import SMALLEST_FRAME, build_estimator
+from crossfade.media.optical_flow.estimators import build_estimator
 from crossfade.media.optical_flow.warp import forward_backward_validity
 
 GAP_TOLERANCE_SECONDS = 1e-6
@@ -39,8 +37,6 @@ GAP_TOLERANCE_SECONDS = 1e-6
 INDEX = "index.json"
 """The file that lists the archives; it is written last."""
 
-SAMPLED_PAIRS = 6
-"""The number of pairs of frames from which the size of a data set's optical flow is extrapolated."""
 
 RECORDED_PARAMETERS = (
     "estimator", "preset", "weights", "spans", "max_gap", "relative_tolerance", "absolute_tolerance",
@@ -81,11 +77,6 @@ class _Job:
         """The (H, W) to which the frames are shrunk, if they are."""
         size = self.config.size
         return size if size is not None and math.prod(size) < math.prod(self.video.size) else None
-
-    @property
-    def pixels(self) -> int:
-        """The number of vectors in the archive."""
-        return 2 * len(self.pairs) * math.prod(self.reduced or self.video.size)
 
     @cached_property
     def origin(self) -> dict[str, Any]:
@@ -157,25 +148,6 @@ def estimate_data_set(
     if read_note(file) != index:
         write_json(file, index)
     note_files(folder, before, _input_file_states(config))
-
-
-def missing_bytes(manifest: Manifest, config: OpticalFlowConfig, folder: Path) -> int:
-    """Estimate the size of the archives that a folder lacks, from a sample; errors as in `estimate_data_set`.
-
-    How well optical flow compresses depends on the scene. DIS stands in for estimators that need files or a GPU.
-    """
-    jobs = [_Job(manifest, video, config, {}, optical_flow_file(folder, video), "cpu", {}) for video in manifest.videos]
-    jobs = [job for job in jobs if not job.path.is_file()]
-    quick = config if config.estimator in ("dis", "farneback") else OpticalFlowConfig(size=config.size)
-    stored = pixels = 0
-    with tempfile.TemporaryDirectory() as temporary:
-        for job, pair in spread_evenly([(each, k) for each in jobs for k in each.pairs], SAMPLED_PAIRS):
-            if min(job.video.size) >= SMALLEST_FRAME:
-                with OpticalFlowWriter(Path(temporary, "sample"), job.video.size, reduced=job.reduced) as writer:
-                    _estimate_from_frames(replace(job, config=quick), [pair], writer)
-                stored += writer.path.stat().st_size
-                pixels += 2 * math.prod(writer.size)
-    return stored * sum(job.pixels for job in jobs) // max(pixels, 1)
 
 
 def neighbors(times: Sequence[float], spans: Sequence[int], max_gap: float) -> list[tuple[int, int]]:

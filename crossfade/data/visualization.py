@@ -11,8 +11,7 @@ import torch
 from PIL import Image, ImageDraw
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE
-from crossfade.data.label_space import class_colors
+from crossfade.data.label_space import IGNORE, class_colors
 from crossfade.data.rest import rest_class
 from crossfade.media.fonts import font_for
 

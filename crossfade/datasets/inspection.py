@@ -9,7 +9,8 @@ from typing import Any, Literal, NamedTuple
 
 from crossfade.core.errors import UserError, error_context
 from crossfade.core.spacing import spread_evenly, spread_irregularly
-from crossfade.data.label_space import NO_CLASS, LabelSpace, plain, published_table
+from crossfade.data.label_space import NO_CLASS, LabelSpace, published_table
+from crossfade.data.spelling import plain
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.folder.labels import id_table
@@ -90,7 +91,6 @@ class DomainSummary(NamedTuple):
     examples: Sequence[Example]
     reader: LabelReader | None
     notes: Sequence[str]
-    has_videos: bool
     labels: Sequence[Label] = ()
     has_own_splits: bool = False
     has_sequences: bool = False
@@ -171,7 +171,7 @@ def inspect_domain(name: str, side: Side) -> DomainSummary:
             )
             frames = [Example.of("first frame of a video", frame) for frame in firsts]
         if not labels:
-            return DomainSummary(sizes, scored, frames, None, notes, not files.images, has_sequences=has_sequences)
+            return DomainSummary(sizes, scored, frames, None, notes, has_sequences=has_sequences)
         checked = spread_irregularly(labels, MAX_ORIENTATION_CHECKS)
         reader = LabelReader(checked, id_table(config))
         return DomainSummary(
@@ -180,7 +180,6 @@ def inspect_domain(name: str, side: Side) -> DomainSummary:
             read_examples(checked, reader, SAMPLED_LABELS),
             reader,
             [*notes, *reader.sentences()],
-            not files.images,
             labels,
             own_splits(files) is not None,
             has_sequences,

@@ -5,7 +5,8 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from crossfade.core.errors import UserError
-from crossfade.data.label_space import IGNORE, OWN, LabelSpace, plain
+from crossfade.data.label_space import IGNORE, OWN, LabelSpace
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.class_list import find_classes, read_classes
 from crossfade.labels.matches import short
 

@@ -25,7 +25,11 @@ RATE = 15.0
 
 
 class VspwConfig(FolderConfig):
-    """Configuration of VSPW; `root` contains train.txt, val.txt and data/."""
+    """Configuration of VSPW; `root` contains train.txt, val.txt and data/.
+
+    Attributes:
+        splits: the splits to index.
+    """
 
     kind: Literal["vspw"] = "vspw"
     splits: tuple[Literal["train", "val", "test"], ...] = Field(default=("train", "val"), min_length=1)

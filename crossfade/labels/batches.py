@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from crossfade.data.label_space import plain
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.class_list import list_in, read_classes
 from crossfade.labels.matches import Batch, Key, Label
 

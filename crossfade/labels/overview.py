@@ -13,8 +13,9 @@ from crossfade.core.errors import UserError, error_context
 from crossfade.core.spacing import spread_evenly, spread_irregularly
 from crossfade.data import visualization
 from crossfade.data.checks import check_colors
-from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, UNPAINTED, LabelSpace, plain
+from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, UNPAINTED, LabelSpace
 from crossfade.data.rest import is_background
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.class_list import list_in, read_classes
 from crossfade.labels.exports.annotations import Annotations
 from crossfade.labels.masks.reader import LabelReader

@@ -50,18 +50,3 @@ def test_each_thread_keeps_its_own_copy(two_threads):
         return len(own())
 
     assert list(parallel_map(work, range(4), True)) == [1, 1, 2, 2]
-
-
-def test_a_background_task_runs_during_the_block_and_its_error_is_raised():
-    begun = threading.Event()
-    with pytest.raises(ZeroDivisionError), in_background(lambda _: begun.set() or 1 / 0):
-        assert begun.wait(60)
-
-
-def test_a_background_task_ends_when_the_block_fails():
-    def endless(check):
-        while True:
-            check()
-
-    with pytest.raises(KeyboardInterrupt), in_background(endless):
-        raise KeyboardInterrupt

@@ -6,7 +6,8 @@ import torch
 from torch import Tensor
 
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
+from crossfade.data.label_space import IGNORE
 from crossfade.data.transforms.geometric import valid_inside
 from crossfade.media.optical_flow.field import OpticalFlow
 

@@ -26,7 +26,7 @@ class TargetStyleConfig(Section):
     Attributes:
         probability: probability that a clip is changed. One half of the changed clips takes the colors (histogram
             matching), the other half the amplitudes of the lowest frequencies (FDA, Yang and Soatto, CVPR 2020).
-        amplitude: range of the share of the spectrum that is replaced, see `swap_amplitude`.
+        amplitude: range of FDA's β, the highest frequency that is replaced as a share of the frame's shorter side.
     """
 
     probability: float = Field(default=0.6, gt=0.0, le=1.0)

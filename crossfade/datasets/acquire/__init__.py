@@ -20,7 +20,7 @@ class FolderConfig(Section):
         archives: zip and tar files. The members that the data set needs are extracted into `root`, in the layout that
             the data set has on disk; the rest of the archives is not read.
         fetch: files that are downloaded first; those that are archives are then treated like `archives`.
-        pack: whether the frames and labels are copied into the project, see `crossfade.data.packing`.
+        pack: whether the frames and labels are copied into the project, so that DVC brings them to other machines.
     """
 
     root: Path

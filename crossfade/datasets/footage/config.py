@@ -16,7 +16,13 @@ from crossfade.media.video.tracks import file_of
 
 
 class EarlierLabels(Section):
-    """Further labels of the footage, with `folder`, `table` and `videos` as in `FootageLabels`."""
+    """Further labels of the footage.
+
+    Attributes:
+        folder: contains the label images, or is the export of a labeling tool.
+        table: what their ids mean, as for the latest labels.
+        videos: the positions of the videos that they belong to, from 0, if their names fit others too.
+    """
 
     folder: Path
     table: str
@@ -30,7 +36,7 @@ class FootageLabels(Section):
         folder: contains the label images, as large as the frames; or the export of a labeling tool (docs/own-data.md).
         table: what the ids mean: a built-in label mapping (`crossfade labels NAME` lists them:
             "cityscapes_ids", "camvid11", …), "own" for the ids of the pair's `label_spaces` entry, or a file that lists
-            classes, in any of the forms of crossfade/labels/classes/class_list.py.
+            classes, in any of the forms of docs/reference/formats.md.
         for_oracle: the fraction of the labeled clips, taken from the start, that go to the split "train" instead of
             "val", which keeps at least one unless it is 1. Of a target, only the oracle reads their labels.
         videos: the positions of the videos that they belong to, from 0, if their names fit others too.

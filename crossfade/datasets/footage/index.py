@@ -337,10 +337,12 @@ def _write_labeled_clips(
         small = partial(shrink, height=config.height)
         for plan, indices, times, images in read_clips(source, own, config.rate, small):
             size = (images[0].shape[1], images[0].shape[0])
-            labels = {
-                indices.index(k): reader.read(path, source.size_of(indices[0])) for k, path in plan.labels.items()
+            resized = {
+                indices.index(k): cv2.resize(
+                    reader.read(path, source.size_of(indices[0])), size, interpolation=cv2.INTER_NEAREST_EXACT
+                )
+                for k, path in plan.labels.items()
             }
-            resized = {k: cv2.resize(ids, size, interpolation=cv2.INTER_NEAREST_EXACT) for k, ids in labels.items()}
             name, split = f"{v:03d}-labeled-{indices[0]:06d}", splits.get(id(plan), "train")
             is_apart = config.labels_apart and id(plan) not in splits
             clip = write_clip(folder / APART if is_apart else folder, split, name, images, np.array(times), resized)

@@ -32,7 +32,12 @@ THREAD_VARIABLES = ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"
 
 
 class SplitConfig(Section):
-    """Size of a split: the number of `videos`, each with a scene of its own, and of `frames` in each video."""
+    """The size of a split.
+
+    Attributes:
+        videos: the number of videos, each with a scene of its own.
+        frames: the number of frames in each video.
+    """
 
     videos: int = Field(ge=1)
     frames: int = Field(ge=1)

@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path, PurePosixPath
 
 from crossfade.core.errors import UserError
-from crossfade.data.label_space import plain
+from crossfade.data.spelling import plain
 from crossfade.labels.assignment.frames import Place
 from crossfade.labels.files.paths import Picture, describe, match
 from crossfade.media.pictures.names import is_label_ending

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from crossfade.core.errors import UserError
 from crossfade.core.spacing import spread_evenly
-from crossfade.data.label_space import plain
+from crossfade.data.spelling import plain
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.exports import AnnotatedImage, Annotations
 from crossfade.labels.masks.exif_rotation import border_contrast

@@ -19,16 +19,8 @@ from crossfade.core.files import expanded, read_json
 from crossfade.core.text import read_text
 from crossfade.core.validation import Section, validated
 from crossfade.core.yaml_files import parse
-from crossfade.data.label_space import (
-    IGNORE,
-    OWN,
-    VOID,
-    LabelSpace,
-    label_space_names,
-    load_label_space,
-    plain,
-    usual_colors,
-)
+from crossfade.data.label_space import IGNORE, OWN, VOID, LabelSpace, label_space_names, load_label_space, usual_colors
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.formats.frame_tables import first_frame_table, with_other_frames
 from crossfade.labels.classes.formats.structured import KEYS, from_structure
 from crossfade.labels.classes.formats.table import Entry

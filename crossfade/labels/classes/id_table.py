@@ -9,7 +9,8 @@ import numpy as np
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import expanded
-from crossfade.data.label_space import IGNORE, OWN, label_space_names, load_label_space, plain, published_table
+from crossfade.data.label_space import IGNORE, OWN, label_space_names, load_label_space, published_table
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES, ClassList, find_classes, read_classes
 from crossfade.media.images import Palette
 from crossfade.media.pictures.array_formats import is_array

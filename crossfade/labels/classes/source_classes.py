@@ -9,8 +9,9 @@ import numpy as np
 
 from crossfade.core.errors import UserError
 from crossfade.core.validation import validated
-from crossfade.data.label_space import NO_CLASS, plain
+from crossfade.data.label_space import NO_CLASS
 from crossfade.data.rest import BACKGROUND, is_background, rest_name
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.class_list import ClassList, OwnClass, check_count, find_classes, list_in, read_classes
 from crossfade.labels.exports import EXPORTS, Annotations, read_annotations
 from crossfade.labels.masks.reader import LabelReader

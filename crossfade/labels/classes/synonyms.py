@@ -4,8 +4,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from crossfade.core.validation import validated
-from crossfade.data.label_space import IGNORE, VOID, label_space_names, load_label_space, plain
+from crossfade.data.label_space import IGNORE, VOID, label_space_names, load_label_space
 from crossfade.data.rest import rest_class
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.class_list import ClassList
 
 COARSE_CLASSES = {

@@ -15,8 +15,9 @@ from crossfade.core.errors import UserError
 from crossfade.core.files import write_json, write_png
 from crossfade.core.spacing import spread_evenly
 from crossfade.core.validation import validated
-from crossfade.data.label_space import IGNORE, plain
+from crossfade.data.label_space import IGNORE
 from crossfade.data.rest import BACKGROUND, is_background, rest_name
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.class_list import ClassList
 from crossfade.labels.exports.corrections import Drawing, Prediction, draw_corrected
 from crossfade.labels.exports.shapes import Region, Size

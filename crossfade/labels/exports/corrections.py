@@ -11,7 +11,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from crossfade.data.label_space import IGNORE, plain
+from crossfade.data.label_space import IGNORE
+from crossfade.data.spelling import plain
 from crossfade.labels.exports.shapes import Region, Size
 
 MIN_KEPT_SHARE = 0.5

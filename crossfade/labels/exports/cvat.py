@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from crossfade.core.errors import UserError
-from crossfade.data.label_space import plain
+from crossfade.data.spelling import plain
 from crossfade.labels.exports.annotations import MAX_IMAGE_PIXELS, Annotations, Collector, parse_color, stated_size
 from crossfade.labels.exports.corrections import Prediction
 from crossfade.labels.exports.cvat_videos import FRAME, Video, videos_of

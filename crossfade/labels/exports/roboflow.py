@@ -7,8 +7,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from crossfade.core.errors import UserError
-from crossfade.data.label_space import plain
 from crossfade.data.rest import BACKGROUND
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.formats.text import from_text
 from crossfade.labels.exports.annotations import ROBOFLOW_ENDING, Annotations, Collector
 from crossfade.labels.exports.shapes import Region

@@ -9,7 +9,8 @@ import cv2
 import numpy as np
 from numpy.typing import NDArray
 
-from crossfade.data.label_space import IGNORE, plain
+from crossfade.data.label_space import IGNORE
+from crossfade.data.spelling import plain
 from crossfade.labels.exports.shapes import Region, Size
 
 

@@ -13,8 +13,9 @@ from numpy.typing import NDArray
 from PIL import Image
 
 from crossfade.core.errors import UserError
-from crossfade.data.label_space import IGNORE, plain
+from crossfade.data.label_space import IGNORE
 from crossfade.data.rest import BACKGROUND
+from crossfade.data.spelling import plain
 from crossfade.labels.exports.annotations import Annotations, Collector, Color
 from crossfade.labels.exports.shapes import Patch, Region, Size
 from crossfade.labels.exports.tree import Tree, understanding

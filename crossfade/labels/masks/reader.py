@@ -10,8 +10,9 @@ import numpy as np
 
 from crossfade.core.errors import UserError
 from crossfade.core.spacing import spread_evenly, spread_irregularly
-from crossfade.data.label_space import IGNORE, NEAR_COLOR, NO_CLASS, UNPAINTED, plain
+from crossfade.data.label_space import IGNORE, NEAR_COLOR, NO_CLASS, UNPAINTED
 from crossfade.data.rest import BACKGROUND
+from crossfade.data.spelling import plain
 from crossfade.labels.batches import by_batch
 from crossfade.labels.classes.formats.frame_tables import FrameTables
 from crossfade.labels.classes.id_table import IdTable, read_table

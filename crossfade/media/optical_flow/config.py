@@ -33,18 +33,18 @@ class OpticalFlowConfig(Section):
     Attributes:
         estimator: "dis", "farneback" and "raft" estimate it from the frames; "exact" copies the renderer's; "archive"
             reads published files; "none" computes none, for recipes that use single frames.
-        preset: one of `PRESETS[estimator]`; None: the first one.
+        preset: "medium", "fast" or "ultrafast" for dis, and "small" or "large" for raft; None: the first of these.
         weights: raft only: a file with a state dict; None: torchvision's weights, downloaded once.
         spans: for each span s, optical flow is obtained between frames i and i - s, in both directions.
         max_gap: frames further apart in time than this are not treated as neighbors, seconds.
-        relative_tolerance: tolerance of the forward-backward check; see `forward_backward_validity`.
+        relative_tolerance: the squared error that the forward-backward check allows, as a share of the squared lengths.
         absolute_tolerance: absolute tolerance of the same check, px².
-        kind: archive only: the format of the files, a key of `formats.READERS`.
+        kind: archive only: the format of the files, "int16x10" (TPS and STCL), "kitti" or "flo".
         root: archive only: the folder, or several folders that are searched in order, of the optical flow from each
             frame to an earlier one.
         ahead: archive only: the folders of the optical flow from each frame to a later one, if it is not in `root`.
-        names: archive only: pattern of the files' names, if they follow no published scheme; see
-            `crossfade.data.published_optical_flow`.
+        names: archive only: pattern of the files' names, if they follow no published scheme. It may contain
+            {folder}, {stem} and {sequence} of the first frame, and the numbers {t} and {s} of both, as in {t:06d}.
         size: [H, W] at which it is estimated and stored if the frames have more pixels; None: at their own size. The
             pair's `size`, at which trainings read it, saves most of the time and the disk.
     """

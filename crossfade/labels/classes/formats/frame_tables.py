@@ -12,7 +12,8 @@ from typing import final
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_json
-from crossfade.data.label_space import IGNORE, plain
+from crossfade.data.label_space import IGNORE
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.formats.table import Entry, parse_color, whole_number
 from crossfade.media.folders import files_with_suffix
 

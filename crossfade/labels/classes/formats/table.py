@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from crossfade.core.errors import UserError
-from crossfade.data.label_space import plain
+from crossfade.data.spelling import plain
 
 Entry = dict[str, Any]
 """One class: "name", and optionally "id" (by default its position), "color", "also" and "description"."""

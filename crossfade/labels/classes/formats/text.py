@@ -8,7 +8,8 @@ from dataclasses import dataclass, field
 from itertools import groupby, pairwise
 
 from crossfade.core.errors import UserError
-from crossfade.data.label_space import VOID, plain
+from crossfade.data.label_space import VOID
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.formats.table import NAME_HEADERS, Entry, from_table, is_title, parse_color, whole_number
 from crossfade.labels.classes.formats.typed import split_description
 

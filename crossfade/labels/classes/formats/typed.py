@@ -3,7 +3,7 @@
 import re
 from collections.abc import Sequence
 
-from crossfade.data.label_space import plain
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.formats.table import SEPARATOR, Entry, synonyms
 
 _NOT_PROSE = re.compile(r"(^|[,;\t|])\W*(id|rgba?)?[\W\d]*\d[\W\d]*($|[,;\t|])|#[0-9a-f]{6}\b", re.IGNORECASE)
