@@ -22,7 +22,7 @@ def test_a_command_and_a_program_that_writes_are_refused(monkeypatch, capsys, tm
 
 
 def test_a_flow_is_refused():
-    code = "import filelock, psutil, sys; sys.platform = 'win32'; sys.modules['fcntl'] = None; import flows"
+    code = "import crossfade.core.files, sys; sys.platform = 'win32'; sys.modules['fcntl'] = None; import flows"
     root = Path(__file__).parents[2]
     done = subprocess.run([sys.executable, "-c", code], cwd=root, capture_output=True, text=True, check=False)
     (line,) = done.stderr.splitlines()

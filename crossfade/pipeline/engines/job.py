@@ -22,7 +22,7 @@ def main() -> None:
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
     if not command:
         release(name)  # this job may have been started before, on a node that was lost
-    variables = environment(int(os.environ.get("SLURM_CPUS_PER_TASK", "1"))) | {"CROSSFADE_JOB": name}
+    variables = environment(int(os.environ.get("SLURM_CPUS_PER_TASK", "1")))
     stage = subprocess.Popen(
         ended_with_this(command or [*REPRO, name]), env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT, start_new_session=True, text=True, errors="replace",

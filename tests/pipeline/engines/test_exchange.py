@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from helpers.slow_project import create, settings
 
+from crossfade.pipeline.config.project import create_project
 from crossfade.pipeline.engines.exchange import pack, pack_inputs, pull, push, unpack
 from crossfade.pipeline.engines.graph import REPRO, is_done, read_graph
 
@@ -54,3 +55,11 @@ def test_a_stage_runs_in_another_clone(tmp_path, monkeypatch):
     call(*pull(["train"]))
     assert is_done("train")
     assert [Path(name).read_text() for name in ("weights", "metrics.json")] == ["1\n", "5\n"]
+
+
+def test_a_continued_recipe_is_sent_the_model_that_it_starts_from(tmp_path, monkeypatch):
+    create_project(tmp_path, "footage")
+    monkeypatch.chdir(tmp_path)
+    reads = {stage.name: stage.reads for stage in read_graph()}
+    for stage in ("continue", "evaluate_continued"):
+        assert "adapt@street_footage-self_training-0" in reads[f"{stage}@street_footage-second_round-0"]
