@@ -2,9 +2,9 @@
 
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from itertools import islice
-from typing import NamedTuple, Self
+from typing import Self
 
 import numpy as np
 import torch
@@ -18,30 +18,9 @@ from crossfade.inference.together import segment_places
 from crossfade.models.checkpoint_io import Model
 
 TIMED_FRAMES = 24
-"""Enough frames for a memory of key frames to carry most of them."""
+"""The number of frames on which each model is timed."""
 MIN_AGREEMENT = 0.5
 """A class with less counts as lost."""
-
-
-class Unseen(NamedTuple):
-    """A small model that was trained briefly without some videos.
-
-    Attributes:
-        agreement: class → the IoU with the large model's masks on frames that it has learned, and on those videos.
-    """
-
-    videos: Sequence[str]
-    agreement: Mapping[str, Sequence[float]]
-
-    def sentence(self) -> str:
-        """Say how far each class falls."""
-        first, *others = self.videos
-        videos = first + (f" and {len(others)} more" if others else "")
-        listed = ", ".join(f"{name} {new:.0%} ({known:.0%})" for name, (known, new) in self.agreement.items())
-        return (
-            f"To estimate the IoU in new scenes, a shorter trial was trained without {videos}. Its IoU there, and in "
-            f"parentheses on the frames that it has learned, is: {listed}."
-        )
 
 
 @dataclass(frozen=True)
@@ -52,13 +31,11 @@ class Tradeoff:
         frames: the number of held-out frames that they were compared on.
         agreement: class → the IoU of their masks, in [0, 1]; None if the large model hardly finds it there.
         speeds: the frames a second of the large and of the small model, without reading and writing files.
-        unseen: an estimate for new videos, if the footage has several.
     """
 
     frames: int
     agreement: Mapping[str, float | None]
     speeds: tuple[float, float]
-    unseen: Unseen | None = field(default=None, repr=False)
 
     @classmethod
     def of(cls, large: Model, small: Model, held_out: Domain, video: Iterable[np.ndarray], device: str | None) -> Self:
@@ -66,7 +43,7 @@ class Tradeoff:
         places = [(clip, k) for clip in held_out.videos for k in range(len(clip.frames))]
         places = spread_evenly(places, COMPARED_FRAMES)
         found, wanted = segment_places([small, large.without_memory()], held_out, places, device)
-        agreement = agreement_of(found, wanted, large.classes)
+        agreement = _agreement(found, wanted, large.classes)
         frames = [resize_frame(each, fitted_size(each.shape[:2], large.size)) for each in islice(video, TIMED_FRAMES)]
         return cls(len(places), agreement, (_speed(large, frames, device), _speed(small, frames, device)))
 
@@ -87,10 +64,10 @@ class Tradeoff:
             )
         if absent := [name for name in self.agreement if name not in known]:
             said.append(f"Not compared, because the adapted model hardly finds them there: {', '.join(absent)}.")
-        return said if self.unseen is None else [*said, self.unseen.sentence()]
+        return said
 
 
-def agreement_of(found: np.ndarray, wanted: np.ndarray, classes: Sequence[str]) -> dict[str, float | None]:
+def _agreement(found: np.ndarray, wanted: np.ndarray, classes: Sequence[str]) -> dict[str, float | None]:
     """Return each class's IoU between class ids (N, H, W); None for one that `wanted` hardly shows."""
     matrix = ConfusionMatrix(len(classes))
     matrix.update(torch.from_numpy(found), torch.from_numpy(wanted))

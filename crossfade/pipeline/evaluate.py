@@ -107,8 +107,8 @@ def score(
         )
     start = workspace.pretrained(pair_name, run["network"], seed)
     read = [folder / "run.json", start / DESCRIPTION, *(workspace.side(pair_name, side) for side in pair.sides)]
-    inputs = [*(sha256(file) for file in read if file.is_file()), pair.config.model_dump(mode="json"), TRAINED_BY]
-    inputs.append(pair.config.evaluation.domain_gap)
+    protocol = [pair.config.model_dump(mode="json"), pair.config.evaluation.domain_gap]
+    inputs = [*(sha256(file) for file in read if file.is_file()), *protocol, TRAINED_BY]
     if (known := read_note(pictures / SCORED) if keep else None) and known["inputs"] == inputs:
         metrics = known["metrics"]
     else:
