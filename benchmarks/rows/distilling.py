@@ -23,9 +23,10 @@ from crossfade.pipeline.config.presets import merged
 from crossfade.pipeline.config.schema import FILE, read_params
 from crossfade.pipeline.config.students import DISTILLED, SMALL_NETWORK
 from crossfade.pipeline.domain_pair import DomainPair
+from crossfade.pipeline.fit import method_and_domains
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.run import Run
-from crossfade.pipeline.train import method_and_domains, pretrain
+from crossfade.pipeline.train import pretrain
 from crossfade.training.checkpoint import fingerprint
 from crossfade.training.config import Runtime
 from crossfade.training.trainer import Trainer

@@ -22,10 +22,10 @@ from crossfade.pipeline.config.presets import merged, preset
 from crossfade.pipeline.config.schema import FILE, Params, Recipe, read_params
 from crossfade.pipeline.config.students import ON_GPU, STUDENTS, TUNED, TUNED_CONTROL
 from crossfade.pipeline.domain_pair import DomainPair
+from crossfade.pipeline.fit import method_and_domains
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.label import label
 from crossfade.pipeline.run import Run
-from crossfade.pipeline.train import method_and_domains
 from crossfade.teachers.label import propagate_labels, read_pseudo_labels
 from crossfade.training.config import Runtime
 from crossfade.training.domains import Domains

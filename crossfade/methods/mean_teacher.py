@@ -61,8 +61,7 @@ class MeanTeacherConfig(MethodConfig):
     """Options of `mean_teacher`.
 
     Attributes:
-        teacher: The stored pseudo-labels; null: it trains on the source alone. After a vote, the training goes on from
-            the student with the best score.
+        teacher: The stored pseudo-labels; null: it trains on the source alone.
         anchor: The weight of the stored pseudo-labels against the averaged network's probabilities; from 0.5 on, they
             never change. Null: the teacher's share of the vote, or 1 if there is no vote or only the teacher knows
             a class or a person's answers.
@@ -130,6 +129,10 @@ class MeanTeacher(Method):
                 raise UserError("whole_frames needs a `teacher` and a network of the kind detailed_vit: set it to 0")
             with self._encoder_frozen(True):
                 self._whole_frames = WholeFrames(network)
+
+    def set_teacher_share(self, share: float) -> None:
+        """Take the teacher's share of the vote on the pseudo-labels as the anchor, unless the options state one."""
+        self._anchor = share if self.config.anchor is None else self.config.anchor
 
     @property
     def target_needs(self) -> ClipNeeds | None:

@@ -7,13 +7,14 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, final
 
-from crossfade.core.errors import UserError
+from crossfade.core.errors import UserError, error_context
 from crossfade.core.files import read_json, sha256, write_json
 from crossfade.core.spacing import spread_evenly
 from crossfade.core.steps import NOTE, inputs_of, make_once
 from crossfade.core.versions import VOTING
 from crossfade.data.dataset import Domain, Place
-from crossfade.methods import build_method, method_config
+from crossfade.data.views import Restyled
+from crossfade.methods import build_method
 from crossfade.models.checkpoint_io import DESCRIPTION, load_model, read_description
 from crossfade.models.frame.detailed_vit import find_detailed, reduced_size, shrink_of
 from crossfade.models.video_network import VideoNetwork
@@ -23,7 +24,7 @@ from crossfade.pipeline.fit import train
 from crossfade.pipeline.run import Run
 from crossfade.pipeline.teach import named_source_model, teacher_context
 from crossfade.pipeline.workspace import Workspace
-from crossfade.teachers.base import LabeledPoint, Teacher, TeacherContext, TeacherData
+from crossfade.teachers.base import LabeledPoint, Teacher, TeacherContext
 from crossfade.teachers.config import TeacherOptions, VoteConfig
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.foundation import FoundationTeacher
@@ -40,8 +41,8 @@ from crossfade.teachers.vote.regions import EXAMPLE_FRAMES, Embeddings, RegionJu
 from crossfade.teachers.vote.student import Student
 from crossfade.training.config import Runtime
 from crossfade.training.distributed import make_accelerator
-from crossfade.training.domains import Domains
-from crossfade.training.tracking.provenance import is_untrained, read_run
+from crossfade.training.domains import Domains, MostlyFewLabels
+from crossfade.training.tracking.provenance import is_untrained
 from crossfade.training.trainer import Trainer
 
 PREDICTIONS, REGIONS, DISPUTES = "predictions", "regions", "regions/disputes.json"
@@ -165,20 +166,21 @@ def store_candidates(
 
 
 def _train_students(labeling: Labeling, vote: VoteConfig, runtime: Runtime) -> dict[str, Path]:
-    """Train the student of each candidate that has one, in a run of its own; returns their folders."""
-    pair, config, folders = labeling.pair, labeling.config, {}
-    pretraining = method_config(read_run(labeling.pretrained)["parameters"]["pretraining"]["method"])
-    data = TeacherData(pair.source, pair.target, varied_frames(pair.target, config.frames), labeling.few_labels)
-    for name in vote.candidates:
-        if (training := CANDIDATES[name].training(pretraining, data, labeling.seed)) is None:
+    """Train the student of each candidate that has one in `students`, in a run of its own; returns their folders."""
+    pair, config = labeling.pair, labeling.config
+    folders = {name: labeling.candidates / name for name in vote.candidates if name in vote.students}
+    for name, folder in folders.items():
+        with error_context(f"teachers.{labeling.teacher}.vote.students.{name}"):
+            run = Run.candidate(pair, labeling.pretrained, labeling.teacher, config, vote.students[name], folder)
+        if run.is_done():
             continue
-        folders[name] = labeling.candidates / name
-        run = Run.candidate(pair, labeling.pretrained, labeling.teacher, config, training, folders[name])
-        if not run.is_done():
-            runtime.announce(run.stage)
-            method = build_method(run.method, run.built_network(), pair.classes)
-            domains = Domains(training.labeled, pair.target, pair.class_pixels)
-            train(run, Trainer(run.training, runtime), method, domains)
+        runtime.announce(run.stage)
+        source, few = pair.source, labeling.few_labels
+        assert source is not None
+        if vote.students[name].restyle:
+            source = Restyled.of(source, pair.target, varied_frames(pair.target, config.frames), labeling.seed)
+        domains = Domains(source if few is None else MostlyFewLabels(source, few), pair.target, pair.class_pixels)
+        train(run, Trainer(run.training, runtime), build_method(run.method, run.built_network(), pair.classes), domains)
     return folders
 
 

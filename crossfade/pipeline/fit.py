@@ -1,22 +1,49 @@
-"""Carry out a training run with its checkpoints and its run in MLflow, and write its model."""
+"""Carry out a training run: build its method and domains, train with checkpoints and MLflow, and write its model."""
 
+import logging
 from dataclasses import replace
 from pathlib import Path
 
+from crossfade.core.errors import UserError
 from crossfade.core.files import atomic_folder
+from crossfade.data.checks import count_classes
+from crossfade.data.dataset import Domain
+from crossfade.methods import build_method
 from crossfade.methods.base import Method
+from crossfade.methods.mean_teacher import MeanTeacher
 from crossfade.models.checkpoint_io import read_description, save_head, save_model
+from crossfade.models.frozen.features import FEATURES
+from crossfade.models.frozen.precision import in_int8
+from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.logged import log_model
+from crossfade.pipeline.offline import offline_teacher
 from crossfade.pipeline.oracle import SEEN, labeled_checksums, oracle_target
-from crossfade.pipeline.run import Run
+from crossfade.pipeline.run import LeftOutError, Run
+from crossfade.pipeline.teachers import LoadedTeacher
 from crossfade.pipeline.unrecorded_results import keep_until_recorded
+from crossfade.teachers.label import overrule_labels
 from crossfade.training.checkpoint import fingerprint, training_inputs
-from crossfade.training.domains import TrainingPair
+from crossfade.training.config import Runtime
+from crossfade.training.domains import Domains, TrainingPair, WithFewLabels, check_source, resized, with_pseudo_labels
 from crossfade.training.mirror import mirrored
 from crossfade.training.tracking.base import NoTracker, Tracker
 from crossfade.training.tracking.mlflow import open_tracker
 from crossfade.training.tracking.provenance import write_run
 from crossfade.training.trainer import Trainer
+
+_log = logging.getLogger(__name__)
+
+
+def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
+    """Carry out a training run, and return its model folder; with `keep`, a finished model is reused.
+
+    Errors are those of `Trainer.fit`; a LeftOutError if the target lacks labels that the method needs.
+    """
+    if keep and run.is_done():
+        return run.folder
+    runtime.announce(run.step)
+    trainer = Trainer(run.training, runtime)
+    return train(run, trainer, *method_and_domains(run, trainer))
 
 
 def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> Path:
@@ -54,6 +81,87 @@ def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> 
             keep_until_recorded(run.pair.workspace, run.checkpoints, digest, run.output)
         trainer.accelerator.wait_for_everyone()
     return run.folder
+
+
+def method_and_domains(run: Run, trainer: Trainer) -> tuple[Method, TrainingPair]:
+    """Build a run's method around its initial network, and the domains that it trains on."""
+    method = build_method(run.method, run.built_network().to(trainer.accelerator.device), run.pair.classes)
+    method.share_features(run.pair.workspace.predictions / FEATURES)
+    if run.pair.source is None and run.train_labels is None and run.training.steps > 0:
+        check_source(method)
+    # Labeled frames of the target join the source, or the teacher's masks if the method reads no source.
+    among_masks = run.train_labels if method.source_needs is None and run.method.offline else None
+    domains = _labeled_domains(run.pair, method, None if among_masks else run.train_labels)
+    teacher = _teacher(run, method, trainer, among_masks)
+    domains = domains if teacher is None else _taught(method, domains, teacher)
+    return method, domains if run.size is None else resized(domains, run.size)
+
+
+def _teacher(run: Run, method: Method, trainer: Trainer, train_labels: int | None) -> LoadedTeacher | None:
+    """Return the run's teacher; one with the option `offline` is replaced by its pseudo-labels."""
+    config, accelerator = run.method.offline, trainer.accelerator
+    if config is None:
+        return run.teacher
+    title = f"{run.title}: pseudo-labels" if accelerator.is_local_main_process else ""
+    teacher, folder, device = run.teacher, run.offline_labels, accelerator.device
+    if teacher and teacher.network and not teacher.kept and run.training.precision == "fastest":
+        teacher = replace(teacher, network=in_int8(teacher.network.to(device)))
+    with accelerator.local_main_process_first():  # the other processes reuse its pseudo-labels
+        teacher = offline_teacher(teacher, method.network, run.pair.target, config, folder, title, device)
+        if train_labels is None:
+            return teacher
+        if run.pair.labels_apart:
+            _log.warning("%s gets labels that are stored apart only through its teacher: remove train_labels", run.name)
+            return teacher
+        return replace(teacher, target=overrule_labels(run.pair.target, run.pair.few_labels(train_labels), folder))
+
+
+def _taught(method: Method, domains: TrainingPair, teacher: LoadedTeacher) -> TrainingPair:
+    """Give a teacher's network to the method, or its labels to the target; return the domains to train on."""
+    if teacher.target is None:
+        assert teacher.network is not None
+        method.set_teacher(teacher.network)
+        return domains
+    if teacher.rehearsed is not None and isinstance(domains.source, Domain):
+        domains = Domains(WithFewLabels(domains.source, teacher.rehearsed), domains.target, domains.class_pixels)
+    if isinstance(method, MeanTeacher):
+        method.set_teacher_share(teacher.share)
+    if method.config.has_pseudo_labels:
+        return with_pseudo_labels(method, domains, teacher.target, teacher.is_another)
+    return Domains(domains.source, teacher.target, domains.class_pixels)  # label images of another program
+
+
+def _labeled_domains(pair: DomainPair, method: Method, train_labels: int | None) -> TrainingPair:
+    """Return the training domains, with only those ground-truth labels that the method may use.
+
+    A supervised target baseline (the oracle) gets the labeled target, limited to `train_labels` frames if that is
+    given. For other methods, `train_labels` labeled target frames are added to the source. Raises a LeftOutError if the
+    method needs labels that the target does not have.
+    """
+    few = None if train_labels is None else pair.few_labels(train_labels)
+    if method.target_needs is None or not method.target_needs.labels:
+        if few is None:
+            return pair
+        if method.source_needs is None or not method.source_needs.labels:
+            raise UserError(
+                f"the method '{method.config.name}' uses no ground-truth labels with these options: set source_weight "
+                "above 0, remove train_labels, or choose another method"
+            )
+        if pair.source is None:
+            return Domains(few, pair.target, _class_pixels(few))
+        return Domains(WithFewLabels(pair.source, few), pair.target, pair.class_pixels)
+    target = few or oracle_target(pair)
+    if not target.labeled_frames:
+        splits = "+".join(pair.target_with_labels.splits) or "a split apart from evaluation"
+        is_scored = bool(pair.evaluation.labeled_frames)
+        advice = "; all are scored, unless its `splits` (of footage: `for_oracle`) set some aside" if is_scored else ""
+        raise LeftOutError(f"{pair.config.target} has no labels in {splits}{advice}")
+    return Domains(pair.source, target, _class_pixels(target))
+
+
+def _class_pixels(domain: Domain) -> tuple[int, ...]:
+    """Count the labeled pixels of each class in a domain."""
+    return tuple(count_classes(domain.manifest, domain.splits, domain.label_space).tolist())
 
 
 def _write_model(run: Run, method: Method, trainer: Trainer) -> None:

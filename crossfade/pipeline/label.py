@@ -7,14 +7,15 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from crossfade.core.files import read_json, sha256, write_json
+from crossfade.core.errors import UserError
+from crossfade.core.files import sha256, write_json
 from crossfade.core.steps import NOTE, make_once
 from crossfade.core.versions import options_of
 from crossfade.data.dataset import Place
-from crossfade.pipeline.candidates import REGIONS, Labeling, store_candidates
+from crossfade.pipeline.candidates import REGIONS, Labeling
 from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.domain_pair import indexed_pair
-from crossfade.pipeline.workspace import LEFT_OUT, Workspace
+from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.config import VoteConfig
 from crossfade.teachers.label import write_labels
 from crossfade.teachers.overview import PREVIEW, class_lines
@@ -44,19 +45,16 @@ def label(
     If the labels are `shown`, it prints what each class was learned from.
 
     Raises:
-        UserError: the pair is not indexed, the teacher is not fitted, or the network is not pretrained.
+        UserError: the pair is not indexed, or the stage `teach`, `pretrain` or `candidates` has not run.
     """
     labeling = Labeling(indexed_pair(workspace, params, pair_name), params.teachers[teacher], teacher, network, seed)
     folder, processes = workspace.pseudo_labels(pair_name, teacher, network, seed), make_accelerator(runtime.device)
-    if (labeling.pretrained / LEFT_OUT).is_file():  # no recipe will read its labels
-        with processes.main_process_first():
-            make_once(folder, read_json(labeling.pretrained / LEFT_OUT), lambda: None)
-        return folder
     inputs = labeling.inputs()
     if labeling.vote is not None:
-        # It has work to do only for a program or a dvc.yaml that lacks the stage `candidates`.
-        stored = store_candidates(workspace, params, pair_name, teacher, network, seed, runtime)
-        inputs |= {"candidates": sha256(stored / REGIONS / NOTE), "vote": options_of(labeling.vote)}
+        if not (regions := labeling.candidates / REGIONS / NOTE).is_file():
+            stage = f"candidates@{pair_name}-{teacher}-{network}-{seed}"
+            raise UserError(f"{labeling.candidates} holds no candidates: run dvc repro {stage} first")
+        inputs |= {"candidates": sha256(regions), "vote": options_of(labeling.vote)}
     elif labeling.config.vote is None:
         inputs["vote"] = None
 

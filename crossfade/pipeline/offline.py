@@ -1,30 +1,17 @@
-"""The option `teacher.offline` of a method, which labels the target inside the training stage.
+"""Label the target inside a training, for a teacher with the option `offline`, as in a distillation."""
 
-It serves a teacher that another recipe has trained, and projects whose dvc.yaml lacks the stages `teach` and `label`.
-For any other, an entry of `teachers` does the same in stages of its own.
-"""
-
-import logging
-import math
 from pathlib import Path
-from typing import Any
 
 import torch
 
-from crossfade.core.migrations.projects import WITHOUT_TEACHERS, lacks_stage
 from crossfade.core.spacing import spread_evenly
 from crossfade.data.dataset import Domain
 from crossfade.inference.averaging import AveragingConfig
-from crossfade.models.checkpoint_io import read_description
-from crossfade.models.shipped import model_path
 from crossfade.models.video_network import VideoNetwork
-from crossfade.pipeline.config.schema import FILE, Params, Recipe, read_params
 from crossfade.pipeline.teachers import LoadedTeacher
 from crossfade.teachers.config import OfflineConfig
 from crossfade.teachers.label import write_pseudo_labels
-from crossfade.teachers.model import KeptPredictions, ModelOptions, ModelTeacher
-
-_log = logging.getLogger(__name__)
+from crossfade.teachers.model import KeptPredictions, ModelTeacher
 
 
 def offline_teacher(
@@ -44,47 +31,6 @@ def offline_teacher(
     labeled = labeled_offline(labeler, domain, config, folder, title, beside, teacher.kept)
     labeler.to("cpu")  # the training needs the device's memory
     return LoadedTeacher(teacher.sha256, target=labeled)
-
-
-def teacher_without_stages(root: Path, params: Params, recipe: Recipe) -> ModelOptions | None:
-    """Return the recipe's entry of `teachers` if it is a model, and the project's dvc.yaml has no stages for it."""
-    source = recipe.method.other_teacher
-    if source is None or source.name is None or not lacks_stage(root, "teach"):
-        return None
-    teachers = params.teachers or read_params(root / FILE).teachers  # no stage of that dvc.yaml declares the section
-    options = teachers[source.name]
-    return options if isinstance(options, ModelOptions) else None
-
-
-def runnable_recipe(root: Path, params: Params, name: str, size: tuple[int, int]) -> Recipe:
-    """Return a recipe, with `offline` in place of a `teacher_without_stages`; `size` is the pair's (H, W)."""
-    recipe = params.recipe(name)
-    options = teacher_without_stages(root, params, recipe)
-    if options is None:
-        return recipe
-    given = recipe.method.model_dump(exclude_unset=True)
-    if "teacher" not in given:  # ETC names its teacher elsewhere
-        return recipe
-    _log.warning("DVC does not notice a change in the teacher of '%s', because %s", name, WITHOUT_TEACHERS)
-    given["teacher"] = as_offline(given["teacher"], options, size, root)
-    return recipe.model_copy(update={"method": type(recipe.method).model_validate(given)})
-
-
-def as_offline(teacher: dict[str, Any], options: ModelOptions, size: tuple[int, int], root: Path) -> dict[str, Any]:
-    """Rewrite a method's `teacher`, which names an entry of `teachers` with these options, for frames of (H, W) `size`.
-
-    The frames are then evenly spaced, and their labels are not propagated.
-    """
-    own_size = read_description(model_path(options.folder, root))["size"]
-    factor = (math.prod(own_size) / math.prod(size)) ** 0.5  # the scales of `offline` refer to `size`
-    offline = options.refine.model_dump(exclude_unset=True) | {
-        "scales": [min(4.0, max(0.25, round(factor * scale, 2))) for scale in options.averaging.scales],
-        "flip": options.averaging.flip,
-        "frames": options.frames,
-        "class_balance": teacher.get("class_balance", 0.0),
-    }
-    others = {key: value for key, value in teacher.items() if key not in ("name", "class_balance")}
-    return others | {"kind": "model", "folder": options.folder, "optional": options.optional, "offline": offline}
 
 
 def labeled_offline(

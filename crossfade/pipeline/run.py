@@ -5,16 +5,16 @@ The same description is recorded in run.json, in the model card and in MLflow.
 
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 import torch
 
 from crossfade.core.files import read_json, read_note
-from crossfade.core.migrations.projects import WITHOUT_TEACHERS, lacks_stage
+from crossfade.core.validation import validated
 from crossfade.core.versions import TRAINED_BY, VOTING, options_of, up_to_date
 from crossfade.data.flips import without_flips
 from crossfade.data.label_space import OWN
-from crossfade.methods import MethodConfig
+from crossfade.methods import MethodConfig, method_config
 from crossfade.methods.base import Method
 from crossfade.methods.mean_teacher import MeanTeacherConfig
 from crossfade.models.checkpoint_io import Model, is_whole, load_model
@@ -25,17 +25,17 @@ from crossfade.models.starting_weights import class_merging, network_with_weight
 from crossfade.models.temporal import TemporalModuleConfig
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import weights_hash
-from crossfade.pipeline.config.schema import Continued, Params, Recipe
+from crossfade.pipeline.config.presets import merged
+from crossfade.pipeline.config.schema import Continued, Network, Params, Recipe
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.logged import log_data
-from crossfade.pipeline.offline import runnable_recipe
 from crossfade.pipeline.teachers import LoadedTeacher, load_teacher
 from crossfade.pipeline.versions import label_space_version
 from crossfade.pipeline.workspace import LEFT_OUT, SOURCE
-from crossfade.teachers.config import TeacherOptions
+from crossfade.teachers.config import StudentConfig, TeacherOptions
 from crossfade.teachers.label import reading_version
 from crossfade.teachers.teach import LABELS
-from crossfade.teachers.vote.base import SOURCE_MODEL, CandidateTraining
+from crossfade.teachers.vote.base import SOURCE_MODEL
 from crossfade.training.checkpoint import fingerprint
 from crossfade.training.config import TrainingConfig
 from crossfade.training.tracking.base import Tracker
@@ -86,17 +86,9 @@ class Run:
     @staticmethod
     def pretraining(pair: DomainPair, params: Params, network: str, seed: int) -> "Run":
         """Describe the supervised training of a network on the source, from ImageNet weights or its `start` model."""
-        section, (method, training) = params.networks[network], params.pretraining_of(network)
+        method, training = params.pretraining_of(network)
         method = method if pair.config.allows_flips else without_flips(method)
-        model, start, pretrained, initial = section.model, None, None, section.initial_weights()
-        if section.start is not None:
-            start = _starting_model(pair, section.start, model, seed)
-            pretrained = {"start": section.start, "weights": start.description["weights"]}
-            model = model.model_copy(update={"merging": class_merging(start, pair.label_space)})
-            initial = f"model {section.start}"
-        elif section.weight_file is not None:
-            digest = weights_hash(Path(section.weight_file))
-            pretrained = {"encoder_weights": section.weight_file, "weights": {"sha256": digest}}
+        model, start, pretrained, initial = _initial_weights(pair, params.networks[network], seed)
         given = {"method": method.model_dump(exclude_unset=True), "training": options_of(training)}
         parameters = {"network": options_of(model), "pretraining": given}
         return Run(
@@ -105,34 +97,31 @@ class Run:
 
     @staticmethod
     def candidate(
-        pair: DomainPair, pretrained: Path, teacher: str, config: TeacherOptions, own: CandidateTraining, place: Path
+        pair: DomainPair, source_model: Path, teacher: str, config: TeacherOptions, own: StudentConfig, place: Path
     ) -> "Run":
-        """Describe the training of a candidate in a teacher's vote, by what the source model's folder records."""
-        before, start = read_run(pretrained), load_model(pretrained, pair.label_space)
-        training = TrainingConfig(**before["parameters"]["pretraining"]["training"])
-        training = training.model_copy(update={"seed_offset": training.seed_offset + 1})  # for other crops
+        """Describe the training of a student of a teacher's vote; what `own` does not state is the source model's."""
+        before = read_run(source_model)
+        pretraining = before["parameters"]["pretraining"]
+        kind = type(method_config(own.method))
+        shared = method_config(pretraining["method"]).model_dump(include={*kind.model_fields}, exclude_unset=True)
+        method = validated(kind, shared | own.method, "method")
+        other_crops = {"seed_offset": pretraining["training"].get("seed_offset", 0) + 1}
+        training = validated(TrainingConfig, merged(pretraining["training"] | other_crops, own.training), "training")
         parameters = {
-            "method": options_of(own.method),
+            "method": options_of(method),
             "training": options_of(training),
             "teacher": {"frames": config.frames, "train_labels": config.train_labels},
             "voting": VOTING,
         }
+        if own.restyle != (place.name == "restyled"):  # only a departure, so that stored students stay up to date
+            parameters["restyle"] = own.restyle
+        model, start, pretrained, initial = _trained_weights(pair, source_model)
+        model = model.model_copy(update={"temporal": TemporalModuleConfig()})
+        name = f"{teacher}.{before['network']}.{place.name}"
         return Run(
-            stage="candidates",
-            pair=pair,
-            name=f"{teacher}.{before['network']}.{place.name}",
-            network=before["network"],
-            seed=before["seed"],
-            model=start.config.model_copy(update={"temporal": TemporalModuleConfig()}),
-            method=own.method,
-            training=training,
-            parameters=parameters,
-            start=start,
-            pretrained={"mlflow_run": before.get("mlflow_run"), "weights": start.description["weights"]},
-            initial_weights=start.description.get("trained_on", {}).get("initial_weights", UNKNOWN),
-            train_labels=config.train_labels,
-            place=place,
-        )
+            "candidates", pair, name, before["network"], before["seed"], model, method, training, parameters, start,
+            pretrained, initial, config.train_labels, place=place,
+        )  # fmt: skip
 
     @staticmethod
     def adaptation(pair: DomainPair, params: Params, recipe_name: str, seed: int) -> "Run":
@@ -141,42 +130,29 @@ class Run:
         Raises:
             LeftOutError: the initial model or the teacher was left out, so this run cannot be trained either.
         """
-        workspace, training = pair.workspace, params.training_of(recipe_name)
-        recipe = runnable_recipe(workspace.root, params, recipe_name, pair.config.size)
+        recipe, network = params.recipe(recipe_name), params.network_of(recipe_name)
         recipe = recipe if pair.config.allows_flips else without_flips(recipe)
-        recipe, origin = _after_vote(pair, recipe, seed)
-        continues = isinstance(recipe, Continued) and recipe.continues
-        if isinstance(recipe, Continued) and recipe.continues:
-            origin = workspace.model(pair.name, recipe.start, seed)
-        folder, source = None, recipe.method.other_teacher
-        if source is not None and source.kind == "recipe" and isinstance(recipe, Continued):
-            folder = workspace.model(pair.name, recipe.start, seed)
-        elif source is not None and source.name is not None:
-            folder = workspace.pseudo_labels(pair.name, source.name, recipe.network, seed)
-            if not folder.is_dir() and lacks_stage(workspace.root, "teach"):
-                raise LeftOutError(WITHOUT_TEACHERS)
-        elif source is not None and source.kind != "labels":
-            folder = model_path(str(source.folder), workspace.root)
-        for needed in (origin, folder):
+        training, taught_by = params.training_of(recipe_name), _teacher_folder(pair, recipe, seed)
+        origin = _start_folder(pair, recipe, taught_by, seed)
+        for needed in (origin, taught_by):
             if needed is not None and (needed / LEFT_OUT).is_file():
                 raise LeftOutError(read_json(needed / LEFT_OUT)["reason"])
-        start = load_model(origin, pair.label_space)
-        model = params.networks[recipe.network].model
-        temporal = recipe.temporal or (start.config.temporal if continues else model.temporal)
-        model = model.model_copy(update={"merging": start.config.merging, "temporal": temporal})
+        weights = _initial_weights(pair, network, seed) if origin is None else _trained_weights(pair, origin)
+        continues = isinstance(recipe, Continued) and recipe.continues
+        temporal = recipe.temporal or (weights.model if continues else network).temporal
+        model = network.model.model_copy(update={"merging": weights.model.merging, "temporal": temporal})
         parameters = {
             "network": options_of(model),
             "recipe": recipe.model_dump(exclude_unset=True),
             "training": options_of(training),
         }
-        pretrained = {"mlflow_run": read_run(origin).get("mlflow_run"), "weights": start.description["weights"]}
-        teacher = load_teacher(pair, source, folder)
+        pretrained, teacher = weights.record, load_teacher(pair, recipe.method.other_teacher, taught_by)
         if teacher is not None:
-            pretrained["teacher"] = teacher.sha256
-        initial = start.description.get("trained_on", {}).get("initial_weights", UNKNOWN)
+            pretrained = (pretrained or {}) | {"teacher": teacher.sha256}
+            parameters["recipe"]["method"] |= _carried_anchor(recipe.method, teacher)
         return Run(
-            "adapt", pair, recipe_name, recipe.network, seed, model, recipe.method, training, parameters, start,
-            pretrained, initial, recipe.train_labels, teacher, recipe.steady,
+            "adapt", pair, recipe_name, recipe.network, seed, model, recipe.method, training, parameters, weights.start,
+            pretrained, weights.title, recipe.train_labels, teacher, recipe.steady,
             size=recipe.size if isinstance(recipe, Continued) else None,
         )  # fmt: skip
 
@@ -256,9 +232,13 @@ class Run:
             "data": self._data,
             **self._own_classes,
         }
-        if self.pretrained is not None:
-            known["pretrained"] = self.pretrained["weights"]["sha256"]
-            known |= {key: self.pretrained[key] for key in ("teacher",) if key in self.pretrained}
+        pretrained = self.pretrained or {}
+        if "weights" in pretrained:
+            known["pretrained"] = pretrained["weights"]["sha256"]
+        if self.teacher is not None:
+            known["teacher"] = pretrained["teacher"]
+            if anchor := _carried_anchor(self.method, self.teacher):
+                known["method"] = options_of(self.method.model_copy(update=anchor))
         if self.stage == "candidates":
             known["candidate"] = self.parameters
         known |= {key: self.parameters[key] for key in (FINE_TUNING,) if key in self.parameters}
@@ -273,8 +253,7 @@ class Run:
     def _own_classes(self) -> dict[str, Any]:
         """Return the hash of a user-defined label space, whose name alone does not identify its classes."""
         space = self.pair.label_space
-        is_taught = self.method is not None and self.method.has_pseudo_labels  # legacy/kept/run.py gives it later
-        reading = reading_version(space) if is_taught else {}
+        reading = reading_version(space) if self.method.has_pseudo_labels else {}
         return {"label_space": label_space_version(space), **reading} if OWN in space.tables else {}
 
     def card(self, method: Method) -> dict[str, Any]:
@@ -282,7 +261,7 @@ class Run:
         pair, steps = self.pair, method.kept_step(self.training.steps)
         manifests = [getattr(pair, side).manifest for side in self.sides]
         # Where an encoder's weights come from is known only after their download.
-        is_new = self.stage == "pretrain" and self.start is None
+        is_new = self.start is None
         card: dict[str, Any] = {
             "checkpoint": {"which": f"step {steps}", "rule": method.rule},
             "trained_on": {
@@ -330,27 +309,66 @@ class Run:
         log_data(tracker, self.pair, facts["data"])
 
 
-def _starting_model(pair: DomainPair, name: str, model: VideoNetworkConfig, seed: int) -> Model:
-    """Load the model that a network's `start` names, with a new detail branch if it lacks the network's."""
-    start = load_model(model_path(name, pair.workspace.root))
-    if (start.config.frame.kind, model.frame.kind) == ("frozen_vit", "detailed_vit"):
-        return with_detail(start, pair.label_space, model.frame, seed)
-    return start
+class _Weights(NamedTuple):
+    """What a run starts from; the fields are its `model`, `start`, `pretrained` and `initial_weights`."""
+
+    model: VideoNetworkConfig
+    start: Model | None
+    record: dict[str, Any] | None
+    title: str
 
 
-def _after_vote(pair: DomainPair, recipe: Recipe, seed: int) -> tuple[Recipe, Path]:
-    """Return a recipe and the model that it starts from; `mean_teacher` takes that and its anchor from the vote."""
-    place, method = pair.workspace, recipe.method
-    origin = place.pretrained(pair.name, recipe.network, seed)
-    if not isinstance(method, MeanTeacherConfig) or method.teacher is None:
-        return recipe, origin
-    names = pair.name, str(method.teacher.name), recipe.network, seed
-    summary = read_note(place.pseudo_labels(*names) / LABELS) or {}  # `load_teacher` reports missing labels
-    if method.anchor is None:
-        method = method.model_copy(update={"anchor": summary.get("teacher_share", 1.0)})
-    if (best := summary.get("best_student", SOURCE_MODEL)) != SOURCE_MODEL:
-        origin = place.candidates(*names) / best
-    return recipe.model_copy(update={"method": method}), origin
+def _initial_weights(pair: DomainPair, network: Network, seed: int) -> _Weights:
+    """Find the weights of a network before any training here: its `start` model, or those of its encoder."""
+    if network.start is None:
+        file = network.weight_file
+        record = None if file is None else {"encoder_weights": file, "weights": {"sha256": weights_hash(Path(file))}}
+        return _Weights(network.model, None, record, network.initial_weights())
+    start = load_model(model_path(network.start, pair.workspace.root))
+    if (start.config.frame.kind, network.kind) == ("frozen_vit", "detailed_vit"):
+        start = with_detail(start, pair.label_space, network.model.frame, seed)
+    model = network.model.model_copy(update={"merging": class_merging(start, pair.label_space)})
+    record = {"start": network.start, "weights": start.description["weights"]}
+    return _Weights(model, start, record, f"model {network.start}")
+
+
+def _trained_weights(pair: DomainPair, folder: Path) -> _Weights:
+    """Load the model of an earlier run."""
+    start = load_model(folder, pair.label_space)
+    record = {"mlflow_run": read_run(folder).get("mlflow_run"), "weights": start.description["weights"]}
+    title = start.description.get("trained_on", {}).get("initial_weights", UNKNOWN)
+    return _Weights(start.config, start, record, title)
+
+
+def _teacher_folder(pair: DomainPair, recipe: Recipe, seed: int) -> Path | None:
+    """Return the folder of the model or of the pseudo-labels that a recipe learns from, if it has one."""
+    source, workspace = recipe.method.other_teacher, pair.workspace
+    if source is None or source.kind == "labels":
+        return None
+    if source.kind == "recipe" and isinstance(recipe, Continued):
+        return workspace.model(pair.name, recipe.start, seed)
+    if source.name is not None:
+        return workspace.pseudo_labels(pair.name, source.name, recipe.network, seed)
+    return model_path(str(source.folder), workspace.root)
+
+
+def _start_folder(pair: DomainPair, recipe: Recipe, taught_by: Path | None, seed: int) -> Path | None:
+    """Return the folder of the model that a recipe trains on; None for a network that it states in place."""
+    source, workspace = recipe.method.other_teacher, pair.workspace
+    if recipe.own_network is not None:
+        return None
+    if isinstance(recipe, Continued) and recipe.continues:
+        return workspace.model(pair.name, recipe.start, seed)
+    if recipe.start_from == "best_student" and source is not None and taught_by is not None:
+        summary = read_note(taught_by / LABELS) or {}  # `load_teacher` reports missing labels
+        if (best := summary.get("best_student", SOURCE_MODEL)) != SOURCE_MODEL:
+            return workspace.candidates(pair.name, str(source.name), recipe.network, seed) / str(best)
+    return workspace.pretrained(pair.name, recipe.network, seed)
+
+
+def _carried_anchor(method: MethodConfig, teacher: LoadedTeacher) -> dict[str, float]:
+    """Return, for a run's records, the anchor that `mean_teacher` gets from its pseudo-labels if it states none."""
+    return {"anchor": teacher.share} if isinstance(method, MeanTeacherConfig) and method.anchor is None else {}
 
 
 class LeftOutError(Exception):

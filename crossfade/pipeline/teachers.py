@@ -1,19 +1,17 @@
 """Loads the teacher that a recipe names: another model, or pseudo-labels that were written before training."""
 
 import hashlib
-import logging
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from crossfade.core.errors import DownloadError, UserError
+from crossfade.core.errors import UserError
 from crossfade.core.files import expanded, read_json
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import OWN
 from crossfade.data.manifest_io import hash_files
 from crossfade.media.folders import existing_folder
 from crossfade.models.checkpoint_io import load_model
-from crossfade.models.shipped import FALLBACK_TEACHERS, model_path
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.teachers.config import TeacherSource
@@ -21,8 +19,6 @@ from crossfade.teachers.images import find_label_images, with_label_images
 from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.model import KeptPredictions, kept_predictions
 from crossfade.teachers.teach import LABELS
-
-_log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -33,8 +29,8 @@ class LoadedTeacher:
         sha256: hash of its weights or of its label images.
         kept: the cache of the network's logits, shared between runs; None if nothing is cached, as for a teacher that
             may be retrained.
-        is_another: whether the teacher differs from the source model. It is False if the source model wrote the
-            pseudo-labels because an optional teacher was unavailable.
+        is_another: whether the teacher differs from the source model.
+        share: how much of the vote on the pseudo-labels is the teacher's; 1 without a vote.
         train_labels: how many labeled frames of the target an entry of `teachers` was trained on.
         warnings: what the vote on the pseudo-labels has left in doubt.
         rehearsed: frames of the target with masks that join the source's.
@@ -45,13 +41,14 @@ class LoadedTeacher:
     target: Domain | None = None
     kept: KeptPredictions | None = None
     is_another: bool = True
+    share: float = 1.0
     train_labels: int | None = None
     warnings: tuple[str, ...] = ()
     rehearsed: Domain | None = field(default=None, repr=False)
 
 
 def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: Path | None) -> LoadedTeacher | None:
-    """Load a recipe's teacher; returns None if the student teaches itself or an optional teacher cannot be downloaded.
+    """Load a recipe's teacher; returns None if the student teaches itself.
 
     Without a `model_folder`, the label images in `source.folder` are the pseudo-labels. For the kind "pseudo_labels",
     `model_folder` is the output of the stage `label`.
@@ -75,20 +72,11 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
         return LoadedTeacher(
             _hash(labels),
             target=target,
-            is_another=summary["teacher"] is not None,
+            share=summary.get("teacher_share", 1.0),
             train_labels=summary["train_labels"],
             warnings=tuple(summary.get("warnings", ())),
         )
-    try:
-        model = load_model(model_folder)
-    except DownloadError as error:
-        if not source.optional:
-            raise
-        if smaller := FALLBACK_TEACHERS.get(str(source.folder)):
-            _log.warning("trying '%s' in place of '%s', because %s", smaller, source.folder, error)
-            return load_teacher(pair, source.model_copy(update={"folder": smaller}), model_path(smaller))
-        _log.warning("the source model writes the pseudo-labels in place of '%s', because %s", source.folder, error)
-        return None
+    model = load_model(model_folder)
     sha256 = str(model.description["weights"]["sha256"])
     # With offline pseudo-labels, the source model labels the classes that the teacher lacks.
     partly = getattr(source, "offline", None) is not None

@@ -1,9 +1,8 @@
 """The options of teachers: which one a recipe learns from, and how its predictions become pseudo-labels."""
 
-from collections.abc import Iterator
 from typing import Annotated, Any, Literal, Self
 
-from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
+from pydantic import Field, NonNegativeInt, PositiveInt, field_validator, model_validator
 
 from crossfade.core.validation import Section
 
@@ -23,8 +22,6 @@ class TeacherSource(Section):
             `folder`; "pseudo_labels": those that the entry `name` of `teachers` has written.
         folder: of a model, or the name of a model that comes with crossfade; or of label images. Relative to the
             project.
-        optional: if the model in `folder` cannot be downloaded, fall back to a smaller variant that is on disk, and
-            then to the source model, with a warning.
         table: the label mapping of the label images; None: the ids are those of the pair's classes.
         name: a key of `teachers` in params.yaml.
         class_balance: for "pseudo_labels", the power of the inverse class frequency by which their pixels are weighted;
@@ -33,7 +30,6 @@ class TeacherSource(Section):
 
     kind: TeacherKind
     folder: str | None = None
-    optional: bool = False
     table: str | None = None
     name: str | None = None
     class_balance: float = Field(default=0.0, ge=0.0, le=1.0)
@@ -49,18 +45,11 @@ class TeacherSource(Section):
             raise ValueError("`folder` belongs to `kind: model` and `kind: labels`, which need it")
         if self.table is not None and self.kind != "labels":
             raise ValueError("`table` belongs to `kind: labels`")
-        if self.optional and self.kind != "model":
-            raise ValueError("`optional` belongs to `kind: model`")
         if (self.name is not None) != (self.kind == "pseudo_labels"):
             raise ValueError("`name` belongs to `kind: pseudo_labels`, which needs it")
         if self.class_balance > 0 and self.kind != "pseudo_labels":
             raise ValueError("`class_balance` belongs to `kind: pseudo_labels`")
         return self
-
-    def __repr_args__(self) -> Iterator[tuple[str | None, Any]]:
-        """Show the options of the kind "pseudo_labels" for that kind alone."""
-        hidden = () if self.kind == "pseudo_labels" else ("name", "class_balance")
-        return (argument for argument in super().__repr_args__() if argument[0] not in hidden)
 
     @property
     def is_another(self) -> bool:
@@ -108,22 +97,42 @@ class OfflineConfig(RefinementConfig):
     frames: PositiveInt = 200
     class_balance: float = Field(default=0.0, ge=0.0, le=1.0)
 
-    @property
-    def for_start_model(self) -> Self:
-        """A copy with the default test-time augmentation, which suits the source model."""
-        default = OfflineConfig()
-        return self.model_copy(update={"scales": default.scales, "flip": default.flip})
-
 
 DISPUTED_LIKENESS = 0.6
 """Below this likeness to its class, a region is stored as disputed even if all candidates agree on it."""
+
+
+class StudentConfig(Section):
+    """How the source model is trained further, on the labeled source, to become a candidate of the vote.
+
+    Attributes:
+        method: The `name` of a method and its options. It takes any others that it has from the pretraining's method.
+        training: What differs from the training of the pretraining, whose `seed_offset` is raised for other crops.
+        restyle: Whether the source's frames are restyled like the target's before the method gets them.
+    """
+
+    method: dict[str, Any]
+    training: dict[str, Any] = Field(default_factory=dict)
+    restyle: bool = False
+
+
+STUDENTS = {
+    "restyled": StudentConfig(
+        method={"name": "supervised", "batch_norm": {"statistics": "source", "student": "fixed"}}, restyle=True
+    ),
+    "recolored": StudentConfig(method={"name": "mean_teacher", "new_head": False, "recolor": 0.5}),
+}
+"""The students of the candidates that come with crossfade."""
 
 
 class VoteConfig(Section):
     """Who votes on the pseudo-labels, and how the votes are counted.
 
     Attributes:
-        candidates: Keys of `crossfade.teachers.vote.CANDIDATES`.
+        candidates: Who votes: any of "teacher", "refined_teacher", "source_model", "restyled" and "recolored", and
+            those that an extension adds.
+        students: The trainings of those candidates that have a student of their own, by the candidates' names. An
+            entry replaces the default of that name.
         scored_frames: The largest number of frames on which the scale consistency is measured.
         sharpness: A candidate's weight is 1 − its score to the minus this power; 0: the scores do not matter. Those
             that follow the teacher share the weight of their best one, and so do the others.
@@ -145,6 +154,7 @@ class VoteConfig(Section):
     candidates: tuple[str, ...] = Field(
         default=("teacher", "refined_teacher", "source_model", "restyled"), min_length=1
     )
+    students: dict[str, StudentConfig] = STUDENTS
     scored_frames: PositiveInt = 8
     sharpness: float = Field(default=6.0, ge=0.0, le=1000.0)
     min_weight: float = Field(default=0.03, ge=0.0, le=1.0)
@@ -154,6 +164,11 @@ class VoteConfig(Section):
     false_likeness: float = Field(default=0.45, le=DISPUTED_LIKENESS)
     time_decay: float = Field(default=0.8, ge=0.0, le=1.0)
     prior_powers: tuple[Annotated[float, Field(ge=0.0, le=4.0)], ...] = Field(default=(0.0,), min_length=1)
+
+    @field_validator("students")
+    @classmethod
+    def _with_defaults(cls, students: dict[str, StudentConfig]) -> dict[str, StudentConfig]:
+        return STUDENTS | students
 
 
 class TeacherOptions(Section):

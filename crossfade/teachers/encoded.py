@@ -1,7 +1,6 @@
 """The network of a foundation teacher: a frozen encoder with cached features, and a head for the user's classes."""
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from functools import partial
 from typing import final
 
 import numpy as np
@@ -20,7 +19,7 @@ from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.base import FrameModel, upsample
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.frozen.encoder import ENCODERS, frozen_vit
-from crossfade.models.frozen.features import FEATURES, Entry, FeatureCache
+from crossfade.models.frozen.features import FEATURES, FeatureCache
 from crossfade.models.frozen.patches import MAX_PATCHES, Patches
 from crossfade.models.frozen.precision import Precision
 from crossfade.models.video_network import VideoNetwork
@@ -32,9 +31,6 @@ DROPOUT = 0.25
 """Share of the channels of the features that dropout removes while the head is trained."""
 MIN_USED_SHARE = 0.25
 """Of a labeled frame with a smaller share of patches in the training, only these are cached."""
-
-EntryOf = Callable[[tuple[int, int], Callable[[], NDArray[np.uint8]]], Entry]
-"""Describes what is cached for a frame, given its size and a function that reads it."""
 
 
 @final
@@ -115,14 +111,6 @@ class EncodedNetwork:
         _, rows, columns = self.features.shape(self._fitted(domain).size)
         is_labeled = all(video.frames[k].label is not None for video, k in places)
         return not is_labeled or len(places) * rows * columns * MIN_USED_SHARE <= self.max_patches
-
-    def entries(self, domain: Domain, places: Sequence[Place], *helpers: EntryOf) -> list[Entry]:
-        """List what `patches` caches for some frames, or else what some `helpers` do that read them."""
-        size = self._fitted(domain).size
-        if not helpers and not self.caches_whole(domain, places):
-            return [Entry(self.features.shape(size)[0] * max(1, self.max_patches // len(places)))] * len(places)
-        kinds: Sequence[EntryOf] = helpers or [self.features.entry]
-        return [entry(size, partial(self.image, domain, place)) for entry in kinds for place in places]
 
     def forget(self, classes: Collection[int]) -> None:
         """Make some classes unknown, although the head has outputs for them."""

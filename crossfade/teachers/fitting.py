@@ -95,7 +95,6 @@ class Fitting:
             reader = NameReader(str(config.names), context.root, context.label_space, network, config.rules)
             self.phrases = reader.phrases
         labeled = self._labeled()
-        self._check_room(labeled, reader, finder)
         patches = [network.patches(domain, places, name) for name, domain, places in labeled]
         self.outlines = self._useful(self._tested_outlines(finder, labeled))
         self.outlines.find(self.data.target, self.data.frames, "target")
@@ -180,17 +179,6 @@ class Fitting:
         if data.labeled_target is not None:
             found.append(Labeled("labeled frames", data.labeled_target, self.sources.given))
         return found
-
-    def _check_room(self, labeled: Sequence[Labeled], reader: NameReader | None, finder: RegionFinder | None) -> None:
-        """Say how large the cache gets, and raise a UserError if the disk has no room for it."""
-        network = self.network
-        target = self.data.target
-        entries = network.entries(target, [*self.data.frames, *(point.place for point in self.data.points)])
-        entries += [entry for _, domain, places in labeled for entry in network.entries(domain, places)]
-        if helpers := [each.entry for each in (reader and reader.scorer, finder) if each]:
-            entries += network.entries(target, self.data.frames, *helpers)
-            entries += [entry for each in labeled[:1] for entry in network.entries(each.domain, each.tested, *helpers)]
-        network.features.check_room("teacher", entries)
 
     def _tested_outlines(self, finder: RegionFinder | None, labeled: Sequence[Labeled]) -> Outlines:
         """Test regions on a few labeled frames, or else on the source model's predictions for some of the target."""

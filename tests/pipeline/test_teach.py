@@ -1,7 +1,6 @@
 """The stages `teach` and `label`, and the recipes that learn from their pseudo-labels."""
 
 import shutil
-from pathlib import Path
 
 import numpy as np
 import pytest
@@ -14,16 +13,13 @@ from crossfade.core.errors import DownloadError, UserError
 from crossfade.core.files import read_json, write_json
 from crossfade.media.thumbnails import thumbnail, to_text
 from crossfade.models.checkpoint_io import load_model
-from crossfade.pipeline.config.experiments import experiment_text
-from crossfade.pipeline.config.schema import check_params, read_params
+from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.domain_pair import indexed_pair
-from crossfade.pipeline.offline import runnable_recipe
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.teach import located_answers, teach
 from crossfade.pipeline.train import adapt, train_recipe
-from crossfade.pipeline.workspace import LEFT_OUT, Workspace
+from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.answers.file import Answer, write_answers
-from crossfade.teachers.config import OfflineConfig
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.teach import fitted_options
 from crossfade.training.config import Runtime
@@ -124,46 +120,13 @@ def test_answers_find_held_out_frames_of_renamed_footage(tmp_path):
     assert [(clip.name, k) for clip, k in places] == [(held_out.name, 0)] * 2
 
 
-def test_without_pseudo_labels_a_recipe_fails_unless_the_graph_is_that_of_an_earlier_release(workspace):
+def test_without_pseudo_labels_a_recipe_fails(workspace):
     shutil.rmtree(workspace.pseudo_labels("town", "vit", "small", 0))
-    shutil.copy(Path(__file__).parents[2] / "dvc.yaml", workspace.root)
     with pytest.raises(UserError, match="holds no pseudo-labels: run the stages `teach` and `label` first"):
         adapt(workspace, params_with(), "town", "frames", 0, CPU)
-    (workspace.root / "dvc.yaml").write_text("stages: {}")
-    assert (
-        "crossfade update" in read_json(adapt(workspace, params_with(), "town", "frames", 0, CPU) / LEFT_OUT)["reason"]
-    )
 
 
 MODEL = {"kind": "model", "folder": "street-lite0", "frames": 2, "averaging": {"scales": [0.25]}}
-
-
-def test_a_model_labels_inside_the_training_if_the_graph_is_that_of_an_earlier_release(workspace, caplog):
-    (workspace.root / "dvc.yaml").write_text("stages: {}")
-    (workspace.root / "params.yaml").write_text(yaml.safe_dump(RAW | {"teachers": {"vit": MODEL}}))
-    declared = read_params(workspace.root / "params.yaml", ["pairs.town", "networks", "adaptation", "recipes.frames"])
-    teacher = read_run(adapt(workspace, declared, "town", "frames", 0, CPU))["parameters"]["recipe"]["method"][
-        "teacher"
-    ]
-    assert (teacher["folder"], teacher["offline"]["frames"]) == ("street-lite0", 2)
-    assert "crossfade update" in caplog.text
-
-
-@pytest.mark.parametrize(
-    ("experiment", "offline"),
-    [
-        ("footage", {"scales": [1.0], "edges": 5, "surfaces_only": True, "frames": 45, "class_balance": 0.25}),
-        ("footage_source_free", {"scales": [1.25], "edges": 5, "surfaces_only": True, "frames": 45}),
-        ("panel", {"scales": [2.5], "frames": 24}),
-    ],
-)
-def test_with_such_a_graph_experiments_have_their_released_settings(experiment, offline, tmp_path):
-    (tmp_path / "dvc.yaml").write_text("stages: {}")
-    params = check_params(experiment_text(experiment))
-    recipe = runnable_recipe(tmp_path, params, "second_round", next(iter(params.pairs.values())).size)
-    assert recipe.method.offline == OfflineConfig(
-        **{"flip": False, "start_weight": 0.25, "class_balance": 0.5} | offline
-    )
 
 
 def test_nothing_takes_the_place_of_a_teacher_that_cannot_be_downloaded(workspace, monkeypatch):

@@ -1,8 +1,6 @@
 """How much disk the features of a teacher take, and what happens if there is less."""
 
-import re
 import shutil
-from types import SimpleNamespace
 
 import pytest
 import torch
@@ -11,9 +9,7 @@ from helpers.tiny_sam import tiny_sam
 from helpers.tiny_siglip import tiny_siglip
 from helpers.toy_video import SPACE, video_on_disk
 
-from crossfade.core.errors import UserError
 from crossfade.models.frame.frozen_vit import FrozenViT
-from crossfade.models.frozen import features
 from crossfade.teachers import encoded
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.foundation_options import FoundationOptions
@@ -36,7 +32,6 @@ def fit(request, tmp_path, monkeypatch):
     context = TeacherContext(SPACE, tmp_path, tmp_path / "cache", torch.device("cpu"))
     calls, encode = [], FrozenViT.encode
     monkeypatch.setattr(FrozenViT, "encode", lambda *given: calls.append(1) or encode(*given))
-    monkeypatch.setattr(features, "MIN_ANNOUNCED", 0)
 
     def fitted(patches=48_000):
         calls.clear()
@@ -50,32 +45,6 @@ def fit(request, tmp_path, monkeypatch):
 
 def sizes(tmp_path):
     return [file.stat().st_size for file in tmp_path.glob("cache/features/*")]
-
-
-def leave_free(monkeypatch, size):
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=size))
-
-
-@pytest.mark.parametrize("patches", [48_000, 60])
-def test_the_announced_size_is_that_on_the_disk(fit, patches, tmp_path, monkeypatch, caplog):
-    monkeypatch.setattr(features, "readable", str)
-    fit(patches)
-    said = re.search(rf"the teacher's features take about (\d+) in {tmp_path}/cache/features", caplog.text)
-    assert 0 <= int(said[1]) - sum(sizes(tmp_path)) < 4096 * len(sizes(tmp_path))
-
-
-def test_only_what_is_missing_needs_room_and_no_frame_is_encoded_without_it(fit, tmp_path, monkeypatch):
-    leave_free(monkeypatch, 6 * FRAME)
-    with pytest.raises(UserError, match=r"cache needs .* more in .*, and only 664 KB are free: .*CROSSFADE_FEATURES"):
-        fit()
-    assert not sizes(tmp_path)
-    leave_free(monkeypatch, 20 * FRAME)
-    weights, _ = fit()
-    leave_free(monkeypatch, 0)
-    assert fit() == (weights, 0)
-    max(tmp_path.glob("cache/features/*"), key=lambda file: file.stat().st_size).unlink()
-    with pytest.raises(UserError, match="needs about 115 KB more"):
-        fit()
 
 
 def test_of_source_frames_with_few_used_patches_only_these_are_cached(fit, tmp_path, monkeypatch):

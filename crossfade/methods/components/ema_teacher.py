@@ -51,8 +51,6 @@ class TeacherConfig(TeacherSource):
             raise ValueError(f"the source model can only pseudo-label the target before training: {USE_TEACHERS}")
         if self.offline is not None and self.kind in ("ema", "labels", "pseudo_labels"):
             raise ValueError(f"`offline` is for frozen teachers, not for `kind: {self.kind}`: remove it")
-        if self.offline is None and self.optional:
-            raise ValueError(f"an `optional` teacher must pseudo-label the target before training: {USE_TEACHERS}")
         return self
 
     @property

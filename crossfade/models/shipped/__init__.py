@@ -6,8 +6,6 @@ from crossfade.core.files import expanded
 from crossfade.models.third_party import is_own, own_model_folder
 
 FOLDER = Path(__file__).parent
-FALLBACK_TEACHERS = {"street-dinov2-base": "street-dinov2"}
-"""The smaller fallback for a teacher whose encoder cannot be downloaded, by the teacher's name."""
 
 
 def shipped_models() -> dict[str, Path]:

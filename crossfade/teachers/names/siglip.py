@@ -5,8 +5,7 @@ pooling averages over the patches that DINOv2 finds similar to it, as in ProxyCL
 says what a thing is, and DINOv2 about where it is.
 """
 
-import math
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, final
 
@@ -19,7 +18,7 @@ from torch import Tensor
 from crossfade.core.threads import parallel_map
 from crossfade.data.dataset import frame_to_tensor
 from crossfade.models.frame.frozen_vit import BLOCKS
-from crossfade.models.frozen.features import Entry, FeatureCache
+from crossfade.models.frozen.features import FeatureCache
 from crossfade.models.frozen.precision import reduce_linear_layers
 from crossfade.models.weight_files import weights_hash
 from crossfade.teachers.published import WEIGHTS, Helper, Published, load_whole
@@ -86,10 +85,6 @@ class PhraseScorer:
         """Return the logits (P,) of the phrases for a picture (H, W, 3) as a whole, whose embedding is cached."""
         embedding = self._features.derived(f"{self._key} whole", image, lambda: self._embed_whole(image))
         return LOGIT_SCALE * self._phrases @ embedding.float()
-
-    def entry(self, size: tuple[int, int], read: Callable[[], NDArray[np.uint8]]) -> Entry:
-        """Describe the embeddings that `scores` caches for the frame of (H, W) that `read` returns."""
-        return Entry(math.prod(self._features.shape(size)[1:]) * self._phrases.shape[1], read, self._key)
 
     @torch.no_grad()
     def _embed(self, image: NDArray[np.uint8], features: Tensor) -> Tensor:

@@ -4,7 +4,7 @@ SAM's time grows with the number of its prompts. A grid spends most of them on t
 small things. Here, each group of patches that look alike to DINOv2 gets one.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any, final
@@ -17,7 +17,7 @@ from torch import Tensor
 
 from crossfade.core.spacing import spread_evenly
 from crossfade.data.dataset import frame_to_tensor
-from crossfade.models.frozen.features import Entry, FeatureCache
+from crossfade.models.frozen.features import FeatureCache
 from crossfade.models.frozen.precision import reduce_linear_layers
 from crossfade.models.weight_files import weights_hash
 from crossfade.teachers.published import WEIGHTS, Helper, Published, load_whole
@@ -71,11 +71,6 @@ class RegionFinder:
         """Make three regions around some points (x, y), given as fractions; only the decoder runs for a known frame."""
         embedding = self._features.derived(f"{self._key} embedding", image, lambda: self._encode(image))
         return Regions(*self._decode(embedding.float(), torch.tensor([spread_evenly(corners, LINE_POINTS)])))
-
-    def entry(self, size: tuple[int, int], read: Callable[[], NDArray[np.uint8]]) -> Entry:
-        """Describe about what `regions` caches for the frame that `read` returns, whatever its size."""
-        masks = 2 * PROMPTS * (self._side // STRIDE) ** 2
-        return Entry(masks + sum(shape.numel() for shape in self._shapes), read, self._key)
 
     @torch.no_grad()
     def _encode(self, image: NDArray[np.uint8]) -> Tensor:

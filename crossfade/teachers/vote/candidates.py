@@ -6,14 +6,8 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place
-from crossfade.data.views import Restyled
-from crossfade.methods.base import MethodConfig
-from crossfade.methods.mean_teacher import MeanTeacherConfig
-from crossfade.methods.supervised import SupervisedConfig
 from crossfade.models.losses.cross_entropy import balanced_weights
-from crossfade.teachers.base import TeacherData
-from crossfade.teachers.vote.base import SOURCE_MODEL, Candidate, CandidateTraining
-from crossfade.training.domains import MostlyFewLabels
+from crossfade.teachers.vote.base import SOURCE_MODEL, Candidate
 
 CLASS_BALANCE, RAREST = 0.25, 1e-3
 """A head learns with these class weights, so its branch expects rare classes to be overstated, and trims them. The
@@ -68,14 +62,6 @@ class RestyledModel(Candidate):
 
     title = "the restyled source model"
 
-    @classmethod
-    def training(cls, pretraining: MethodConfig, data: TeacherData, seed: int) -> CandidateTraining:
-        """See Candidate."""
-        assert data.source is not None
-        method = _with_options(SupervisedConfig, pretraining, batch_norm={"statistics": "source", "student": "fixed"})
-        source = Restyled.of(data.source, data.target, data.frames, seed)
-        return CandidateTraining(method, _with_few_labels(source, data))
-
     def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
         """See Candidate."""
         return self.students["restyled"].predict(domain, place)
@@ -87,23 +73,6 @@ class RecoloredModel(Candidate):
 
     title = "the recolored student"
 
-    @classmethod
-    def training(cls, pretraining: MethodConfig, data: TeacherData, seed: int) -> CandidateTraining:
-        """See Candidate."""
-        assert data.source is not None
-        method = _with_options(MeanTeacherConfig, pretraining, new_head=False, recolor=0.5)
-        return CandidateTraining(method, _with_few_labels(data.source, data))
-
     def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
         """See Candidate."""
         return self.students["recolored"].predict(domain, place)
-
-
-def _with_options(kind: type[MethodConfig], pretraining: MethodConfig, **own: object) -> MethodConfig:
-    """Configure a method with those options of the pretraining that it has too, and with its `own`."""
-    shared = pretraining.model_dump(include=kind.model_fields.keys() - {"name"}, exclude_unset=True)
-    return kind.model_validate(shared | own)
-
-
-def _with_few_labels(source: Domain, data: TeacherData) -> Domain | MostlyFewLabels:
-    return source if data.labeled_target is None else MostlyFewLabels(source, data.labeled_target)
