@@ -134,9 +134,6 @@ class VoteConfig(Section):
         students: The trainings of those candidates that have a student of their own, by the candidates' names. An
             entry replaces the default of that name.
         scored_frames: The largest number of frames on which the scale consistency is measured.
-        sharpness: A candidate's weight is 1 − its score to the minus this power; 0: the scores do not matter. Those
-            that follow the teacher share the weight of their best one, and so do the others.
-        min_weight: A candidate with a smaller share of the vote is left out, unless it is the best one.
         dispute: A pixel stays unlabeled if the students give a rarer class this fraction of the winner's votes; 1: none
             does. A model of the source overlooks a rare class more often than it invents one, so training on its own
             labels would erode the class.
@@ -156,8 +153,6 @@ class VoteConfig(Section):
     )
     students: dict[str, StudentConfig] = STUDENTS
     scored_frames: PositiveInt = 8
-    sharpness: float = Field(default=6.0, ge=0.0, le=1000.0)
-    min_weight: float = Field(default=0.03, ge=0.0, le=1.0)
     dispute: float = Field(default=0.2, gt=0.0, le=1.0)
     min_likeness: float = 0.65
     sure_likeness: float = 0.9

@@ -126,7 +126,7 @@ class Voting:
         found = [labeled_objects(outlines.network, each.domain, each.places) for each in labeled]
         objects = [torch.cat(each) for each in zip(*found, strict=True)]
         alike = [
-            similarity(objects, self._catalog.patches.of(place), outlines.regions(self._target, place), outlines.rules)
+            similarity(objects, self._catalog.patches.of(place), outlines.regions(self._target, place))
             for place in self._places
         ]
         expected = false_alarms(objects, outlines, labeled[-1].domain, labeled[-1].tested, classes)

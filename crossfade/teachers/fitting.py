@@ -36,7 +36,7 @@ from crossfade.teachers.plan import plan_teaching
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import RegionFinder
 from crossfade.teachers.select import varied_frames
-from crossfade.teachers.sources import COMPARED_FRAMES, Sources, find_extra_source, resembles
+from crossfade.teachers.sources import COMPARED_FRAMES, Sources, resembles
 
 _log = logging.getLogger(__name__)
 
@@ -71,7 +71,7 @@ class Fitting:
         self.log = log
         space = context.label_space
         self.phrases = class_phrases(space) if config.names else [()] * len(space.classes)
-        extra = find_extra_source(config.extra_source)
+        extra = _towns()
         parts = extra.parts(space)
         has_more = data.source is not None or data.labeled_target is not None or any(self.phrases)
         usable = config.towns > 0 or self._head_of(extra) is not None
@@ -294,3 +294,9 @@ class Fitting:
                 text += " (its name says nothing)"
             found[name] = text
         return found
+
+
+def _towns() -> ExtraSource:
+    from crossfade.datasets.street.towns import TOWNS  # so that importing a teacher loads no renderer
+
+    return TOWNS

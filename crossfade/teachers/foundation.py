@@ -39,7 +39,7 @@ UNANSWERED = "before_answers"
 
 @final
 class FoundationTeacher(Teacher):
-    """A `FrozenViT` whose encoder reads each frame once. What `fit` writes is a model folder like any other."""
+    """A head on a frozen encoder, which reads each frame once. Its folder is a model like any other."""
 
     config_class = FoundationOptions
 

@@ -1,8 +1,9 @@
 """The options of a foundation teacher."""
 
-from typing import Literal
+from collections.abc import Mapping
+from typing import Any, Literal
 
-from pydantic import Field, NonNegativeInt, PositiveInt
+from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
 
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.head import HeadConfig
@@ -14,7 +15,7 @@ class FoundationOptions(TeacherOptions):
 
     Attributes:
         encoder: "dinov2-small", "dinov2-base", "dinov2-large", or the name of another plain transformer in timm;
-            "dinov2": the base model if the extra source joins, and otherwise the small one.
+            "dinov2": the base model if rendered streets join, and otherwise the small one.
         pretrained: Load its published weights; without them it is random, which only tests have a use for.
         size: [H, W] at which it reads frames, fitted to their aspect ratio. A patch covers 16 pixels.
         source_frames: The largest number of labeled frames of the source that it reads, chosen for their variety.
@@ -23,11 +24,11 @@ class FoundationOptions(TeacherOptions):
         names: The image-text model that reads the class names: "siglip2-base", or the folder of a SigLIP model; null:
             the names are not used.
         regions: The model that finds the regions which give the labels their outlines: "sam2.1-tiny", or the folder of
-            a SAM 2 model; null: none. If the extra source joins, they are used only if names are read too.
-        extra_source: A key of `EXTRA_SOURCES`: labeled frames that join the source if they have at least half of the
-            classes and look like the target. "towns" are rendered streets.
-        towns: How many of its frames join the source.
-        street_head: Start from the head that it has for this encoder, on the same conditions.
+            a SAM 2 model; null: none. If rendered streets join, they are used only if names are read too.
+        towns: How many frames of rendered streets join the source; 0: none. They do so only if they have at least half
+            of the classes and look like the target.
+        street_head: Start from the head that was trained on rendered streets, on the same conditions. Without the key,
+            it does if `towns` is above 0.
         head: How the head is trained.
         rules: How names and regions shape its labels.
         precision: "fastest": the encoder computes in int8 and bfloat16 on devices that have instructions for them, so
@@ -42,12 +43,16 @@ class FoundationOptions(TeacherOptions):
     label_every: PositiveInt | None = Field(default=None, repr=False)
     names: str | None = None
     regions: str | None = None
-    extra_source: str = "towns"
-    towns: NonNegativeInt = 16
-    street_head: bool = True
+    towns: NonNegativeInt = 0
+    street_head: bool = False
     head: HeadConfig = HeadConfig()
     rules: Rules = Field(default=Rules(), repr=False)
     precision: Literal["fastest", "fp32"] = "fastest"
+
+    @model_validator(mode="before")
+    @classmethod
+    def _head_with_towns(cls, given: Any) -> Any:
+        return {"street_head": True, **given} if isinstance(given, Mapping) and given.get("towns") else given
 
     @property
     def title(self) -> str:
@@ -62,5 +67,5 @@ class FoundationOptions(TeacherOptions):
 
     @property
     def uses_extra_source(self) -> bool:
-        """Whether the options allow frames or a head of the extra source."""
+        """Whether the options allow frames or a head of rendered streets."""
         return self.towns > 0 or (self.street_head and self.pretrained)

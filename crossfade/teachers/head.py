@@ -7,7 +7,7 @@ down to having patches of both domains in one batch.
 from collections.abc import Mapping, Sequence
 
 import torch
-from pydantic import Field, NonNegativeFloat, NonNegativeInt, PositiveFloat, PositiveInt
+from pydantic import Field, NonNegativeFloat, NonNegativeInt, PositiveInt
 from torch import Tensor
 
 from crossfade.core.validation import Section
@@ -24,9 +24,12 @@ from crossfade.models.frozen.patches import (
     decode,
     labeled_loss,
 )
-from crossfade.models.losses.alignment import class_centroids, mmd
 from crossfade.teachers.base import Log
 
+LR, TARGET_LR = 1e-3, 3e-4
+"""The peak learning rates on the labeled frames, and in self-training."""
+CLASS_BALANCE = 0.3
+"""The power of the inverse class frequency by which patches are drawn."""
 LABELING_ROUNDS = 2
 """How often the head labels the target's patches during self-training."""
 CONFIDENCE_THRESHOLD = 0.9
@@ -44,13 +47,8 @@ class HeadConfig(Section):
         target_steps: Steps of self-training, with as many labeled patches as patches of the target; 0: none. With
             `names`, the final head takes its place.
         batch: Patches of each domain in a step, in multiples of 8.
-        lr: Peak learning rate on the labeled frames.
-        target_lr: The same in self-training.
-        class_balance: Power of the inverse class frequency by which patches are drawn; 0: all equally often.
-        source_weight: Weight of the labeled source in self-training. Without it, the head confirms its own mistakes.
         point_weight: How much an answer of `crossfade review` counts against the head's own prediction; 0: the
             answers are not used.
-        alignment: Weight of STCL's alignment, the MMD between the class centroids of both domains.
         patches: The largest number of patches of a domain that it learns from; self-training takes a quarter as many.
             They are kept in memory, at 3, 6 or 8 KB each with the small, base or large DINOv2.
     """
@@ -58,12 +56,7 @@ class HeadConfig(Section):
     source_steps: NonNegativeInt = 300
     target_steps: NonNegativeInt = 100
     batch: PositiveInt = Field(default=256, multiple_of=DROPOUT_GROUPS)
-    lr: PositiveFloat = 1e-3
-    target_lr: PositiveFloat = 3e-4
-    class_balance: float = Field(default=0.3, ge=0.0, le=1.0)
-    source_weight: NonNegativeFloat = 1.0
     point_weight: NonNegativeFloat = 0.3
-    alignment: NonNegativeFloat = 0.0
     patches: PositiveInt = Field(default=MAX_PATCHES, repr=False)
 
 
@@ -79,11 +72,11 @@ def supervise(
 ) -> None:
     """Train the head on the `labeled_loss`, by default with equal shares, and log it under the name `term`."""
     counts = [share * config.batch for share in shares or [1.0] * len(labeled)]
-    loss = labeled_loss(model, labeled, counts, config.class_balance, new, bf16)
+    loss = labeled_loss(model, labeled, counts, CLASS_BALANCE, new, bf16)
     optimizer = _optimizer(model)
     for step in range(config.source_steps):
         terms = {term: loss()}
-        _update(optimizer, terms, config.lr, step, config.source_steps)
+        _update(optimizer, terms, LR, step, config.source_steps)
         _report(terms, step + 1, log)
     model.eval()
 
@@ -93,30 +86,22 @@ def self_train(
 ) -> None:
     """Train the head on its own confident pseudo-labels of the target, together with the true labels that are known.
 
-    `known` has the patches of the "source" and of the "labeled_target"; each gives a loss term.
+    `known` has the patches of the "source" and of the "labeled_target"; each gives a loss term. Without them, the head
+    would confirm its own mistakes.
     """
     optimizer = _optimizer(model)
     steps = config.target_steps
-    factors = {"source": config.source_weight, "labeled_target": 1.0, "target": 1.0}
-    labeled = {name: Patches.joined(parts) for name, parts in known.items() if parts and factors[name] > 0}
-    weights = {name: patches.weights(config.class_balance) for name, patches in labeled.items()}
+    labeled = {name: Patches.joined(parts) for name, parts in known.items() if parts}
+    weights = {name: patches.weights(CLASS_BALANCE) for name, patches in labeled.items()}
     for step in range(steps):
         if step % -(-steps // LABELING_ROUNDS) == 0:
             labeled["target"] = _pseudo_label(model, target)
-            weights["target"] = labeled["target"].weights(config.class_balance)
+            weights["target"] = labeled["target"].weights(CLASS_BALANCE)
             model.train()
             for layer in batch_norms(model):
                 layer.eval()
-        terms = {}
-        centroids = {}
-        for name, patches in labeled.items():
-            loss, logits, labels = batch_loss(model, patches.sample(weights[name], config.batch))
-            terms[name] = factors[name] * loss
-            centroids[name] = class_centroids(logits, labels, model.num_classes) if config.alignment else None
-        if (ours := centroids.get("source")) and (theirs := centroids["target"]):
-            both = ours[1] & theirs[1]
-            terms["alignment_mmd"] = config.alignment * mmd(ours[0][both], theirs[0][both])
-        _update(optimizer, terms, config.target_lr, step, steps)
+        terms = {name: batch_loss(model, each.sample(weights[name], config.batch))[0] for name, each in labeled.items()}
+        _update(optimizer, terms, TARGET_LR, step, steps)
         _report(terms, config.source_steps + step + 1, log)
     model.eval()
 

@@ -9,7 +9,6 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from crossfade.core.errors import unknown_name
 from crossfade.core.spacing import spread_evenly
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
@@ -57,15 +56,6 @@ class Sources:
         is_rendered = any(video.truth is not None for video, _ in source)  # only these have exact optical flow
         rendered = frozenset(in_source - in_given if is_rendered else ())
         return cls(source, given, frozenset(in_source | in_given), rendered, extra, parts)
-
-
-def find_extra_source(name: str) -> ExtraSource:
-    """Look up an extra source; raises a UserError for an unknown name."""
-    from crossfade.datasets.extra_sources import EXTRA_SOURCES  # so that importing a teacher loads no renderer
-
-    if name not in EXTRA_SOURCES:
-        raise unknown_name("extra source", name, EXTRA_SOURCES, extensible=True)
-    return EXTRA_SOURCES[name]
 
 
 def resembles(extra: Domain, data: TeacherData, embed: Callable[[Domain, Place], Tensor]) -> bool:

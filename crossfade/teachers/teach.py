@@ -9,6 +9,7 @@ import numpy as np
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import expanded, read_json, write_json
+from crossfade.core.migrations.retired import RETIRED
 from crossfade.core.versions import TEACHING, name_of
 from crossfade.data.dataset import Domain, Place
 from crossfade.inference.averaging import AveragingConfig
@@ -77,7 +78,12 @@ def fitted_options(folder: Path) -> TeacherOptions:
             f"{folder} holds no teacher, because none could be downloaded when it was written: delete it and repeat "
             "the command, in a project with dvc repro --force"
         )
-    return TEACHERS[options["kind"]].config_class.model_validate(options)
+    return TEACHERS[options["kind"]].config_class.model_validate(_without_retired(options))
+
+
+def _without_retired(options: dict[str, Any], place: str = "teachers.*") -> dict[str, Any]:
+    kept = {key: value for key, value in options.items() if f"{place}.{key}" not in RETIRED}
+    return {key: _without_retired(v, f"{place}.{key}") if isinstance(v, dict) else v for key, v in kept.items()}
 
 
 def load_fitted(folder: Path, context: TeacherContext) -> Teacher:

@@ -139,6 +139,12 @@ def test_nothing_takes_the_place_of_a_teacher_that_cannot_be_downloaded(workspac
         teach(workspace, params, "town", "vit", 0, CPU)
 
 
+def test_a_stored_teacher_loads_without_its_retired_options(tmp_path):
+    options = {"kind": "foundation", "extra_source": "towns", "head": {"batch": 8, "lr": 0.001}}
+    write_json(tmp_path / "teacher.json", {"options": options})
+    assert fitted_options(tmp_path).head.batch == 8
+
+
 def test_a_stored_folder_without_a_teacher_says_what_to_do(tmp_path):
     write_json(tmp_path / "teacher.json", {"options": None})
     with pytest.raises(UserError, match="none could be downloaded when it was written: delete it"):

@@ -15,15 +15,16 @@ from crossfade.pipeline import teachers
 from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
+from crossfade.pipeline.run import Run
 from crossfade.pipeline.teachers import load_teacher
-from crossfade.pipeline.train import train_recipe
+from crossfade.pipeline.train import stages_of, train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
 from crossfade.training.tracking.provenance import read_run
 
 pytestmark = pytest.mark.slow
 
-OPTIONAL = {"optional": True, "offline": {"scales": [1.0], "start_weight": 0.5, "class_balance": 0.5}}
+OFFLINE = {"offline": {"scales": [1.0], "start_weight": 0.5, "class_balance": 0.5}}
 ETC = {"name": "etc", "batch_norm": {"batches": 1}, "distillation": {"teacher": "recipe", "classes": 1.0}}
 PARAMS = TOWNS | {
     "recipes": {
@@ -32,15 +33,16 @@ PARAMS = TOWNS | {
             "network": "small",
             "method": SELF_TRAINING | {"teacher": {"kind": "model", "folder": "street-lite0"}},
         },
-        "by_optional": {
+        "offline": {
             "network": "small",
-            "method": SELF_TRAINING | {"teacher": {"kind": "model", "folder": "street-lite0", **OPTIONAL}},
+            "method": SELF_TRAINING | {"teacher": {"kind": "model", "folder": "street-lite0", **OFFLINE}},
         },
         "by_labels": {"network": "small", "method": SELF_TRAINING | {"teacher": {"kind": "labels", "folder": "mine"}}},
     },
     "continued": {
         "student": {"start": "adapted", "network": "small", "method": SELF_TRAINING | {"teacher": "recipe"}},
         "distilled": {"start": "adapted", "network": "small", "method": ETC},
+        "in_place": {"start": "adapted", "network": TOWNS["networks"]["small"], "method": ETC},
     },
 }
 
@@ -81,37 +83,23 @@ def test_a_model_with_other_classes_teaches(project, monkeypatch):
     train_recipe(workspace, params, "town", "by_model", 0, Runtime(device="cpu"))
 
 
-def test_without_an_optional_teacher_the_start_model_labels(project, monkeypatch, caplog):
-    """A machine without a connection can adapt too, and learns what it lacks."""
-    monkeypatch.setenv("CROSSFADE_TRACKING", "off")
+def test_a_network_that_is_stated_in_place_learns_without_a_pretraining(project):
+    workspace, params = project
+    assert stages_of(params, "in_place") == [("pretrain", "large"), ("adapt", "adapted"), ("adapt", "in_place")]
+    runtime = Runtime(device="cpu", track=False)
+    folder = train_recipe(workspace, params, "town", "in_place", 0, runtime)
+    assert read_run(folder)["pretrained"] == {"teacher": weights(workspace.model("town", "adapted", 0))}
+    assert load_model(folder).network.frame.embedding_channels == 8
+    assert Run.adaptation(DomainPair.open(workspace, "town", params), params, "in_place", 0).is_done()
 
+
+def test_a_teacher_that_cannot_be_downloaded_is_an_error(project, monkeypatch):
     def load(_):
         raise DownloadError("its weights cannot be downloaded: connect it once")
 
     monkeypatch.setattr(teachers, "load_model", load)
-    workspace, params = project
-    with pytest.raises(DownloadError):
-        train_recipe(workspace, params, "town", "by_model", 0, Runtime(device="cpu"))
-    weighed = []
-    monkeypatch.setattr(SelfTraining, "set_label_pixels", lambda _, pixels: weighed.append(pixels))
-    folder = train_recipe(workspace, params, "town", "by_optional", 0, Runtime(device="cpu"))
-    assert weighed == []  # a rare class that it sees wrongly would confirm itself
-    assert "pseudo-labels in place of 'street-lite0', because its weights cannot be downloaded" in caplog.text
-    assert "teacher" not in read_run(folder)["pretrained"]
-
-
-def test_a_smaller_teacher_that_is_at_hand_replaces_one_that_cannot_be_downloaded(project, monkeypatch, caplog):
-    def load(folder):
-        if folder != model_path("street-dinov2"):
-            raise DownloadError("its weights cannot be downloaded")
-        return load_model(model_path("street-lite0"))
-
-    monkeypatch.setattr(teachers, "load_model", load)
-    workspace, params = project
-    source = params.recipe("by_optional").method.other_teacher.model_copy(update={"folder": "street-dinov2-base"})
-    teacher = load_teacher(DomainPair.open(workspace, "town", params), source, model_path(source.folder))
-    assert teacher.sha256 == weights(model_path("street-lite0"))
-    assert "trying 'street-dinov2' in place of 'street-dinov2-base', because its weights" in caplog.text
+    with pytest.raises(DownloadError, match="connect it once"):
+        train_recipe(*project, "town", "offline", 0, Runtime(device="cpu", track=False))
 
 
 def test_the_labels_of_another_model_are_counted(project, monkeypatch):
@@ -119,7 +107,7 @@ def test_the_labels_of_another_model_are_counted(project, monkeypatch):
     workspace, params = project
     weighed = []
     monkeypatch.setattr(SelfTraining, "set_label_pixels", lambda _, pixels: weighed.append(pixels))
-    train_recipe(workspace, params, "town", "by_optional", 1, Runtime(device="cpu"))
+    train_recipe(workspace, params, "town", "offline", 1, Runtime(device="cpu"))
     clips = ClipDataset(DomainPair.open(workspace, "town", params).target)
     assert [sum(pixels) for pixels in weighed] == [len(clips) * 32 * 64]
 

@@ -7,7 +7,7 @@ import torch
 from helpers import toy_training
 
 from crossfade.core.files import sha256
-from crossfade.pipeline import train as pipeline
+from crossfade.pipeline import fit as pipeline
 from crossfade.pipeline.unrecorded_results import keep_until_recorded, remove_recorded
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.checkpoint import Checkpoints

@@ -14,7 +14,6 @@ from helpers.toy_video import SPACE, scene, video_on_disk
 from crossfade.core.errors import UserError
 from crossfade.data.extra_source import ExtraSource
 from crossfade.data.label_space import OWN, load_label_space
-from crossfade.datasets.extra_sources import EXTRA_SOURCES
 from crossfade.datasets.street import towns
 from crossfade.labels.classes.class_list import ClassList
 from crossfade.models.checkpoint_io import load_model, save_model
@@ -79,7 +78,7 @@ def test_labeled_points_overrule_what_the_source_has_taught(tmp_path, source, ta
     points = [
         LabeledPoint(place, x / width, y / height, int(new)) for y, x in zip(rows[::9], columns[::9], strict=True)
     ]
-    options["head"] = {"source_steps": 40, "target_steps": 40, "batch": 64, "target_lr": 3e-3, "point_weight": 10}
+    options["head"] = {"source_steps": 40, "target_steps": 40, "batch": 64, "point_weight": 10}
     teacher = fitted(tmp_path, source, target, points=points, **options)
     assert (teacher.predict(target, place).argmax(0).numpy()[rows, columns] == new).mean() > 0.9
 
@@ -132,14 +131,23 @@ def test_one_name_of_a_street_class_brings_no_towns(tmp_path, source, target, st
     assert not [*(tmp_path / "cache").glob("*towns")]
 
 
-@pytest.mark.parametrize(("threshold", "expected"), [(-1.0, "your labels and toys"), (1.1, "your labels")])
-def test_an_extra_source_of_ones_own_joins_if_the_target_looks_like_it(
-    tmp_path, source, target, monkeypatch, threshold, expected
+@pytest.mark.parametrize(
+    ("options", "threshold", "expected"),
+    [({"towns": 2}, -1.0, "your labels and toys"), ({"towns": 2}, 1.1, "your labels"), ({}, -1.0, "your labels")],
+)
+def test_streets_join_if_they_are_named_and_the_target_looks_like_them(
+    tmp_path, source, target, monkeypatch, options, threshold, expected
 ):
     toys = ExtraSource("toys", 3, lambda space: [(0,), (1,), (2,), ()], lambda *_: source)
-    monkeypatch.setitem(EXTRA_SOURCES, "toys", toys)
+    monkeypatch.setattr(towns, "TOWNS", toys)
     monkeypatch.setattr(sources, "MIN_RESEMBLANCE", threshold)
-    assert fitted(tmp_path, source, target, extra_source="toys").learned_from["Red"] == expected
+    assert fitted(tmp_path, source, target, **options).learned_from["Red"] == expected
+
+
+def test_the_head_of_streets_comes_with_their_frames_unless_it_is_refused():
+    given = {}, {"towns": 12}, {"towns": 12, "street_head": False}
+    assert [FoundationOptions(**each).street_head for each in given] == [False, True, False]
+    assert not FoundationOptions().uses_extra_source
 
 
 def test_teachers_do_not_import_the_renderer():

@@ -6,7 +6,7 @@ import pytest
 from helpers import toy_training
 
 from crossfade.core.errors import UserError
-from crossfade.pipeline import train as pipeline
+from crossfade.pipeline import fit as pipeline
 from crossfade.pipeline.unrecorded_results import remove_recorded
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training import mirror

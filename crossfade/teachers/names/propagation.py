@@ -13,6 +13,10 @@ from crossfade.teachers.rules import Rules
 
 CANDIDATES = 6000
 """The neighbors of a patch are sought among so many random patches of all frames, which bounds the time."""
+NEIGHBORS = 24
+"""The number of similar patches that a patch is blended with."""
+SHARPNESS = 12.0
+"""The factor of the similarity in the softmax that weighs neighbors and cut-outs."""
 
 
 def propagated(scores: Tensor, embeddings: Sequence[Tensor], rules: Rules, device: torch.device) -> Tensor:
@@ -30,7 +34,7 @@ def propagated(scores: Tensor, embeddings: Sequence[Tensor], rules: Rules, devic
     result = torch.empty_like(flat)
     for k, own in enumerate(embeddings):
         similarity = (own.flatten(1).T.to(keys) @ keys.T).float().masked_fill_(frames == k, -torch.inf)
-        similarity, nearest = similarity.topk(min(rules.neighbors, len(keys) - len(drawn[0])), sorted=False)
-        theirs = ((rules.sharpness * similarity).softmax(1)[..., None] * values[nearest]).sum(1)
+        similarity, nearest = similarity.topk(min(NEIGHBORS, len(keys) - len(drawn[0])), sorted=False)
+        theirs = ((SHARPNESS * similarity).softmax(1)[..., None] * values[nearest]).sum(1)
         result[k] = flat[k].lerp(theirs.to(flat), rules.propagation)
     return result.transpose(1, 2).reshape(scores.shape)

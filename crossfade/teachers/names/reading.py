@@ -13,13 +13,15 @@ from crossfade.data.label_space import LabelSpace
 from crossfade.data.rest import rest_class
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.names.phrases import SURROUNDINGS, THINGS, own_phrases, rest_words
-from crossfade.teachers.names.propagation import propagated
+from crossfade.teachers.names.propagation import SHARPNESS, propagated
 from crossfade.teachers.names.siglip import PhraseScorer
 from crossfade.teachers.regions.catalog import Catalog
 from crossfade.teachers.rules import Rules
 
-CUT_OUTS_PER_FRAME = 4
-"""Of few frames, fewer regions are read than `Rules.cut_outs`."""
+CUT_OUTS, CUT_OUTS_PER_FRAME = 96, 4
+"""The most regions that are read as pictures of their own, in all and for each frame."""
+SYNONYM_COSINE = 0.94
+"""A word for the background is left out if its embedding is this close to a class's, as "grass" is to `lawn`."""
 
 
 @final
@@ -38,7 +40,7 @@ class NameReader:
         self._handicaps = torch.tensor([rules.thing_handicap * (word in THINGS) for word in self.words])
         first = len(phrases) - len(self.words)
         for phrase, cosines in zip(phrases[:first], self.scorer.cosines[:first, first:], strict=True):
-            if phrase not in (*SURROUNDINGS, *THINGS) and (cosines >= rules.synonym_cosine).any():
+            if phrase not in (*SURROUNDINGS, *THINGS) and (cosines >= SYNONYM_COSINE).any():
                 self._handicaps[cosines.argmax()] = torch.inf
 
     @property
@@ -61,12 +63,12 @@ class NameReader:
         embeddings = [catalog.patches.of(place).half() for place in places]
         with network.features.precision.autocast(network.device), torch.random.fork_rng(devices=[]):
             scores = propagated(scores, embeddings, rules, network.device)
-        if shown := catalog.typical(min(rules.cut_outs, CUT_OUTS_PER_FRAME * len(places))):
+        if shown := catalog.typical(min(CUT_OUTS, CUT_OUTS_PER_FRAME * len(places))):
             read = network.map(lambda k: self.scorer.whole(catalog.cut_out(k)), shown, "class names in cut-outs")
             logits = torch.stack([*read])
             logits = logits - rules.centering * logits.mean(0)
             for own, patches in zip(scores, embeddings, strict=True):
-                weights = (rules.sharpness * catalog.embeddings[shown] @ patches.flatten(1).float()).softmax(0)
+                weights = (SHARPNESS * catalog.embeddings[shown] @ patches.flatten(1).float()).softmax(0)
                 own.lerp_((logits.T @ weights).view(own.shape), rules.cut_out_weight)
         return scores
 

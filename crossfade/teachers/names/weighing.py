@@ -18,6 +18,10 @@ from crossfade.teachers.rules import Rules
 
 NOTICEABLE = 0.5
 """With no more than this weight, the name of an unlabeled class wins no pixel, and that of a labeled one few."""
+MAX_EXPONENT = 2.0
+"""The largest exponent of a name's probability."""
+FLOOR = 0.05
+"""What is added to a name's probability, so that no name overrules a head that is sure."""
 
 
 class Check(NamedTuple):
@@ -55,12 +59,10 @@ class NameWeights:
     Attributes:
         labeled: the exponents of the names' probabilities, for the classes that labels have taught.
         unlabeled: their factors, for the other classes.
-        floor: see `Rules.name_floor`.
     """
 
     labeled: Tensor
     unlabeled: Tensor
-    floor: float
 
     @classmethod
     def of(cls, checks: Sequence[Check], taught: Tensor, named: Tensor, background: int | None, rules: Rules) -> Self:
@@ -75,13 +77,13 @@ class NameWeights:
             background: its id. A name knows what there is but not where it ends, so none moves this border.
         """
         if not checks:
-            return cls(torch.zeros(len(named)), named.float(), rules.name_floor)
+            return cls(torch.zeros(len(named)), named.float())
         iou = torch.stack([check.iou() for check in checks]).amax(0) * (taught & named)
         if background is not None:
             iou[background] = 0
         taken = checks[0].by_class().amax(0)
-        exponents = (rules.name_weight * iou).clamp(max=rules.max_name_weight)
-        return cls(exponents, (1 - taken) * (named & ~taught), rules.name_floor)
+        exponents = (rules.name_weight * iou).clamp(max=MAX_EXPONENT)
+        return cls(exponents, (1 - taken) * (named & ~taught))
 
     @property
     def counts(self) -> Tensor:
@@ -92,7 +94,7 @@ class NameWeights:
     def combine(self, learned: Tensor, names: Tensor) -> Tensor:
         """Combine the probabilities (K, H, W) that were learned from labels with those of the names."""
         exponents = self.labeled[:, None, None]
-        evidence = (names + self.floor).log()
+        evidence = (names + FLOOR).log()
         # Against their weighted mean, so that a class whose name has no weight neither gains nor loses by the others.
         evidence -= (F.normalize(learned * exponents, 1, dim=0) * evidence).sum(0)
         weighed = F.normalize(learned * (exponents * evidence).exp(), 1, dim=0)

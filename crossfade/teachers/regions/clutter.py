@@ -17,12 +17,18 @@ from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.models.frame.base import upsample
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.regions.masks import Regions
-from crossfade.teachers.regions.outlines import Outlines
+from crossfade.teachers.regions.outlines import STEEPNESS, Outlines
 from crossfade.teachers.regions.similarity import DomainEmbeddings
 from crossfade.teachers.rules import Rules
 
 MAX_FRAMES = 64
 """The most frames of a labeled domain whose objects are compared."""
+NEIGHBORS = 3
+"""The number of the most similar labeled objects that count for a region."""
+USUAL_QUANTILE = 0.75
+"""The quantile, over the frames, of a class's best similarity that stands for a true object."""
+MIN_SIMILARITY = 0.7
+"""A region is clutter if its similarity to the labeled objects of its class is below this fraction of that."""
 
 
 def labeled_objects(network: EncodedNetwork, domain: Domain, places: Sequence[Place]) -> list[Tensor]:
@@ -38,11 +44,11 @@ def labeled_objects(network: EncodedNetwork, domain: Domain, places: Sequence[Pl
     return [F.normalize(sums[sums.any(1)], dim=1) for sums in torch.stack(found, 1)]
 
 
-def similarity(objects: Sequence[Tensor], patches: Tensor, regions: Regions, rules: Rules) -> Tensor:
+def similarity(objects: Sequence[Tensor], patches: Tensor, regions: Regions) -> Tensor:
     """Rate (K, 2h, 2w) how much the regions of a frame with the embeddings (C, h, w) resemble each class's objects."""
 
     def rate(embeddings: Tensor) -> Tensor:
-        best = [(embeddings @ each.T).topk(min(rules.clutter_neighbors, len(each))).values.mean(1) for each in objects]
+        best = [(embeddings @ each.T).topk(min(NEIGHBORS, len(each))).values.mean(1) for each in objects]
         return torch.stack(best, 1).nan_to_num(1.0)  # nothing is unlike a class without objects
 
     _, rows, columns = patches.shape
@@ -54,10 +60,10 @@ def false_alarms(
     objects: Sequence[Tensor], outlines: Outlines, domain: Domain, places: Sequence[Place], classes: Collection[int]
 ) -> float:
     """Return the fraction of the labeled area of some classes that is taken for clutter, in some frames of a domain."""
-    embeddings, rules = DomainEmbeddings(outlines.network, domain, places), outlines.rules
-    alike = torch.stack([similarity(objects, embeddings.of(at), outlines.regions(domain, at), rules) for at in places])
+    embeddings = DomainEmbeddings(outlines.network, domain, places)
+    alike = torch.stack([similarity(objects, embeddings.of(at), outlines.regions(domain, at)) for at in places])
     labels = np.stack([resize_labels(domain.label_of(*at), (alike.shape[2], alike.shape[3])) for at in places])
-    return _mean_in_objects(_unlike(alike, rules), torch.from_numpy(labels).long(), classes)
+    return _mean_in_objects(_unlike(alike), torch.from_numpy(labels).long(), classes)
 
 
 def without_clutter(
@@ -74,7 +80,7 @@ def without_clutter(
     `expected` is the rate of `false_alarms`.
     """
     unlike = torch.zeros_like(alike)
-    unlike[:, [*classes]] = _unlike(alike, rules).minimum(1 - names)[:, [*classes]]
+    unlike[:, [*classes]] = _unlike(alike).minimum(1 - names)[:, [*classes]]
     if _mean_in_objects(unlike, probabilities.max(1).indices, classes) <= expected + rules.min_clutter:
         return probabilities
     result = probabilities * (1 - unlike)
@@ -82,9 +88,9 @@ def without_clutter(
     return result
 
 
-def _unlike(alike: Tensor, rules: Rules) -> Tensor:
-    usual = alike.amax((2, 3)).quantile(rules.clutter_quantile, 0).clamp(min=1e-6)[:, None, None]
-    return torch.sigmoid(rules.steepness * (rules.clutter_similarity - alike / usual))
+def _unlike(alike: Tensor) -> Tensor:
+    usual = alike.amax((2, 3)).quantile(USUAL_QUANTILE, 0).clamp(min=1e-6)[:, None, None]
+    return torch.sigmoid(STEEPNESS * (MIN_SIMILARITY - alike / usual))
 
 
 def _mean_in_objects(maps: Tensor, labels: Tensor, classes: Collection[int]) -> float:

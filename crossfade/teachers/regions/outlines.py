@@ -24,6 +24,9 @@ from crossfade.teachers.regions.sam import RegionFinder
 from crossfade.teachers.regions.similarity import frame_embeddings
 from crossfade.teachers.rules import Rules
 
+STEEPNESS = 15.0
+"""The slope of the sigmoids at a threshold of similarity."""
+
 
 @dataclass(frozen=True)
 class Outlines:
@@ -54,7 +57,7 @@ class Outlines:
         """Return the regions of a frame, with the `outliers` that their vote leaves alone."""
         regions = self.regions(domain, place)
         similarity = regions.similarity(frame_embeddings(self.network.embed(domain, place)))
-        return replace(regions, outliers=self.rules.steepness * (self.rules.region_similarity - similarity))
+        return replace(regions, outliers=STEEPNESS * (self.rules.region_similarity - similarity))
 
     def redraw(self, probabilities: Tensor, domain: Domain, place: Place) -> Tensor:
         """Let the probabilities (K, H, W) of a frame vote in its regions."""

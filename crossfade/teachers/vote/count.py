@@ -33,6 +33,10 @@ from crossfade.teachers.vote.disputes import Dispute, Disputes
 from crossfade.teachers.vote.over_time import averaged_over_time
 from crossfade.teachers.vote.predictions import Predict, Prediction, class_ids, grid_of
 
+SHARPNESS = 6.0
+"""A candidate's weight is 1 − its score to the minus this power."""
+MIN_WEIGHT = 0.03
+"""A candidate with a smaller share of the vote is left out, unless it is the best one."""
 MIN_DECIDED = 0.5
 """The share of decided pixels below which the user is warned. Students that have hardly trained dispute most."""
 CREDIBLE = 0.5
@@ -113,7 +117,7 @@ class Vote:
         follows = torch.tensor([CANDIDATES[name].follows_teacher for name in self.scores])
         own_side = shares * (follows[:, None] == follows)
         shares = F.normalize(shares * F.normalize(own_side, 1, 1).amax(1), 1, 0)
-        kept = F.normalize(shares * (shares >= shares.max().clamp(max=self.config.min_weight)), 1, 0)
+        kept = F.normalize(shares * (shares >= shares.max().clamp(max=MIN_WEIGHT)), 1, 0)
         return {name: share for name, share in zip(self.scores, kept.tolist(), strict=True) if share}
 
     @property
@@ -185,7 +189,7 @@ class Vote:
 
     def _shares(self, scores: Sequence[float]) -> Tensor:
         errors = (1 - torch.tensor(scores)).clamp(min=1e-3)
-        return (-self.config.sharpness * errors.log()).softmax(0)
+        return (-SHARPNESS * errors.log()).softmax(0)
 
     def _ballots(self, prediction: Prediction, place: Place) -> Tensor:
         """Return the votes (2 K, h, w) of all candidates, followed by those that do not follow the teacher."""

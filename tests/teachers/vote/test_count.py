@@ -168,8 +168,8 @@ def test_a_vote_that_leaves_most_pixels_unlabeled_gets_a_warning(domain, decided
     assert ("The candidates dispute 70%" in judged(right, right, domain).notes(decided)[-1]) == (decided < 0.5)
 
 
-def test_the_best_candidate_votes_however_high_the_least_weight_is(domain):
-    assert Vote(VoteConfig(min_weight=1.0), {TAUGHT: 0.7, PRETRAINED: 0.8}, PIXELS, (2, 2)).weights == {PRETRAINED: 1}
+def test_a_far_worse_candidate_does_not_vote():
+    assert Vote(VoteConfig(), {TAUGHT: 0.5, PRETRAINED: 0.8}, PIXELS, (2, 2)).weights == {PRETRAINED: 1}
 
 
 def test_stored_probabilities_give_the_same_vote(domain, tmp_path):

@@ -10,30 +10,37 @@ from helpers.small_adaptation import TEACHER
 from helpers.toy_towns import TOWNS
 
 from crossfade.core.errors import UserError
-from crossfade.core.files import read_json
+from crossfade.core.files import read_json, write_json
 from crossfade.media.images import read_image
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.compare import read_comparison
 from crossfade.pipeline.config.schema import check_params
+from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.evaluate import score
+from crossfade.pipeline.fit import method_and_domains
 from crossfade.pipeline.prepare import prepare_pair
+from crossfade.pipeline.run import Run
 from crossfade.pipeline.train import run_stage, stages_of
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.vote import CANDIDATES
 from crossfade.training.config import Runtime
+from crossfade.training.trainer import Trainer
 
 pytestmark = pytest.mark.slow
 
 NAMES = "town", "dinov2", "fine", 0
 
 
-def params(**teacher):
-    network = {"preset": "dinov2_detail", "encoder": "test_vit", "pretrained": False, "channels": 16}
+def params(recipe=(), **teacher):
+    network = {"kind": "detailed_vit", "encoder": "test_vit", "pretrained": False, "channels": 16}
+    training = {"steps": 2, "batch": 2, "crop": [32, 32], "optimizer": {"frozen_stride": 0}}
+    method = {"name": "mean_teacher", "teacher": {"kind": "pseudo_labels", "name": "dinov2"}}
+    pretraining = {"method": {"name": "supervised", "dice_weight": 0.5}, "training": training}
     sections = {
-        "networks": {"fine": network | {"pretraining": {"training": {"steps": 2, "crop": [32, 32]}}}},
+        "networks": {"fine": network | {"pretraining": pretraining}},
         "teachers": {"dinov2": TEACHER | {"towns": 0, "frames": 2} | teacher},
-        "recipes": {"own": {"network": "fine", "preset": "detail_stcl", "training": {"steps": 1, "crop": [32, 32]}}},
+        "recipes": {"own": {"network": "fine", "method": method, "training": training | {"steps": 1}, **dict(recipe)}},
     }
     return check_params(yaml.safe_dump(TOWNS | sections))
 
@@ -46,7 +53,7 @@ def labeled(place, **teacher):
         return {(file.parent.name.split(".")[-1], file.stat().st_mtime_ns) for file in notes}
 
     before, given = written(), params(**teacher)
-    for stage in stages_of(place, given, "own")[:-1]:
+    for stage in stages_of(given, "own")[:-1]:
         run_stage(place, given, "town", stage, 0, Runtime(device="cpu", track=False))
     return {name for name, _ in written() - before}
 
@@ -75,8 +82,31 @@ def test_a_candidates_student_is_kept_and_nothing_is_done_twice(place):
 
 
 def test_another_count_repeats_only_the_labels(place):
-    assert labeled(place, vote={"sharpness": 0.0}) == {"labels"}
-    assert weights(place) == dict.fromkeys(["teacher", "refined_teacher", "source_model", "restyled"], 0.25)
+    assert labeled(place, vote={"dispute": 0.5}) == {"labels"}
+
+
+def test_a_students_training_is_what_the_settings_say_and_otherwise_the_pretraining(place):
+    student = {"method": {"name": "mean_teacher", "recolor": 0.25}, "training": {"steps": 1}}
+    assert "recolored" in labeled(place, vote={"candidates": ["recolored"], "students": {"recolored": student}})
+    given = read_json(place.candidates(*NAMES) / "recolored/run.json")["parameters"]
+    assert [given["method"][key] for key in ("name", "recolor", "dice_weight")] == ["mean_teacher", 0.25, 0.5]
+    assert [given["training"][key] for key in ("steps", "crop", "seed_offset")] == [1, [32, 32], 1]
+    with pytest.raises(UserError, match=r"teachers\.dinov2\.vote\.students\.restyled.*training.*step"):
+        labeled(place, vote={"students": {"restyled": student | {"training": {"step": 1}}}})
+
+
+@pytest.mark.parametrize("start_from", ["source_model", "best_student"])
+def test_a_recipe_says_where_it_starts_and_its_pseudo_labels_carry_the_anchor(place, start_from):
+    file, given = place.pseudo_labels(*NAMES) / "labels.json", params({"start_from": start_from})
+    write_json(file, read_json(file) | {"best_student": "restyled", "teacher_share": 0.125})
+    run = Run.adaptation(indexed_pair(place, given, "town"), given, "own", 0)
+    start = (
+        place.candidates(*NAMES) / "restyled" if start_from == "best_student" else place.pretrained("town", "fine", 0)
+    )
+    assert run.pretrained["weights"] == load_model(start).description["weights"]
+    assert (run.method, run.facts()["parameters"]["recipe"]["method"]["anchor"]) == (given.recipes["own"].method, 0.125)
+    method, _ = method_and_domains(run, Trainer(run.training, Runtime(device="cpu")))
+    assert method.target_needs.labeled_share < 1  # so weak an anchor lets it label further frames
 
 
 def test_another_teacher_trains_no_student(place):
@@ -99,11 +129,10 @@ def test_damaged_probabilities_are_computed_again(place):
     assert labeled(place) == {"predictions"}
 
 
-def test_a_graph_without_the_stage_gets_the_same_labels_and_no_files_that_it_does_not_declare(place):
-    shutil.rmtree(folder := place.candidates(*NAMES))
-    (place.root / "dvc.yaml").write_text("stages: {teach: {cmd: python -m stages.teach}}")
-    assert labeled(place) == set()
-    assert not folder.exists()
+def test_labels_need_the_stage_candidates(place):
+    shutil.rmtree(place.candidates(*NAMES))
+    with pytest.raises(UserError, match="run dvc repro candidates@town-dinov2-fine-0 first"):
+        run_stage(place, params(), "town", ("label", "dinov2", "fine"), 0, Runtime(device="cpu", track=False))
 
 
 def test_further_frames_do_not_grow_the_cache_of_the_students(place):

@@ -1,3 +1,25 @@
 """The retired options of teachers and of their vote."""
 
-RETIRED: dict[str, object] = {}
+RETIRED: dict[str, object] = {
+    "method.distillation.teacher.optional": ...,
+    "method.teacher.optional": ...,
+    "teachers.*.extra_source": "towns",
+    "teachers.*.head.alignment": 0.0,
+    "teachers.*.head.class_balance": 0.3,
+    "teachers.*.head.lr": 1e-3,
+    "teachers.*.head.source_weight": 1.0,
+    "teachers.*.head.target_lr": 3e-4,
+    "teachers.*.optional": ...,
+    "teachers.*.rules.clutter_neighbors": 3,
+    "teachers.*.rules.clutter_quantile": 0.75,
+    "teachers.*.rules.clutter_similarity": 0.7,
+    "teachers.*.rules.cut_outs": 96,
+    "teachers.*.rules.max_name_weight": 2.0,
+    "teachers.*.rules.name_floor": 0.05,
+    "teachers.*.rules.neighbors": 24,
+    "teachers.*.rules.sharpness": 12.0,
+    "teachers.*.rules.steepness": 15.0,
+    "teachers.*.rules.synonym_cosine": 0.94,
+    "teachers.*.vote.min_weight": 0.03,
+    "teachers.*.vote.sharpness": 6.0,
+}
