@@ -9,6 +9,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 import yaml
+from crossfade.pipeline.adaptation.params import PAIR
 
 from crossfade.data.clip import Clip
 from crossfade.data.estimate_optical_flow import estimate_data_set
@@ -18,7 +19,6 @@ from crossfade.methods.components.mixing import class_mask, pick_classes, presen
 from crossfade.models.checkpoint_io import save_model
 from crossfade.pipeline.adaptation.footage import FOOTAGE
 from crossfade.pipeline.adaptation.layout import WORK, ResultWorkspace
-from crossfade.pipeline.adaptation.params import PAIR
 from crossfade.pipeline.config.presets import merged
 from crossfade.pipeline.config.schema import FILE, read_params
 from crossfade.pipeline.config.students import DISTILLED, SMALL_NETWORK

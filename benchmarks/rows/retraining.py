@@ -6,6 +6,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from crossfade.pipeline.adaptation.config import updated
+from crossfade.pipeline.adaptation.params import NETWORK, PAIR, TEACHER
+
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import Domain
 from crossfade.data.estimate_optical_flow import estimate_data_set
@@ -14,10 +17,8 @@ from crossfade.datasets import prepare_data_set
 from crossfade.datasets.source_folder import source_config
 from crossfade.methods import build_method, method_config
 from crossfade.models.checkpoint_io import load_model, save_model
-from crossfade.pipeline.adaptation.config import updated
 from crossfade.pipeline.adaptation.footage import FOOTAGE
 from crossfade.pipeline.adaptation.layout import WORK, ResultWorkspace
-from crossfade.pipeline.adaptation.params import NETWORK, PAIR, TEACHER
 from crossfade.pipeline.config.presets import merged, preset
 from crossfade.pipeline.config.schema import FILE, Params, Recipe, read_params
 from crossfade.pipeline.config.students import ON_GPU, STUDENTS, TUNED, TUNED_CONTROL

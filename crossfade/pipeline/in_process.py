@@ -27,7 +27,7 @@ def run_stages(
     teacher and vote, also if it had nothing to do.
     """
     data_sets = params.pairs[pair].data_sets
-    stages = dict.fromkeys(stage for name in params.recipe_names for stage in stages_of(workspace, params, name))
+    stages = dict.fromkeys(stage for name in params.recipe_names for stage in stages_of(params, name))
     with entered_into_graph(workspace, params) as outputs:
         prepare_pair(workspace, params, pair, workers, runtime.device)
         outputs += [folder(name) for name in data_sets for folder in (workspace.data, workspace.optical_flow)]
@@ -35,7 +35,7 @@ def run_stages(
         finished("index", outputs[-1])
         for seed in params.seeds:
             for stage in stages:
-                outputs.append(run_stage(workspace, params, pair, stage, seed, runtime))
+                outputs.append(run_stage(workspace, params, pair, stage, seed, runtime, workers))
                 finished(stage[0], outputs[-1])
             for recipe in params.recipe_names:
                 print(score(workspace, params, pair, recipe, seed, runtime.device, keep=True), flush=True)

@@ -51,8 +51,6 @@ def teach(
     seed: int,
     runtime: Runtime,
     workers: int = 1,
-    points: Collection[LabeledPoint] = (),
-    has_stand_in: bool = True,
 ) -> Path:
     """Fit a teacher to a domain pair in its own MLflow run, unless it is up to date, and return its folder.
 
@@ -71,7 +69,7 @@ def teach(
     located = located_answers(pair, params, teacher)
     for sentence in located.sentences:
         _log.warning("%s", sentence)
-    points = [*points, *located.labeled.values()]
+    points = [*located.labeled.values()]
     inputs = tags | _inputs(pair, config.model_copy(update={"answers": None}))
     corrects = bool(points) and isinstance(config, FoundationOptions)
 
@@ -96,7 +94,7 @@ def teach(
             with atomic_path(folder / name) as copy:
                 shutil.copyfile(uncorrected / name, copy)
         if points and isinstance(config, FoundationOptions):
-            data = TeacherData(pair.source, pair.target, varied_frames(pair.target, config.frames), None, [*points])
+            data = TeacherData(pair.source, pair.target, varied_frames(pair.target, config.frames), None, points)
             FoundationTeacher.correct(config, data, context, folder, seed, lambda values, step: None)
 
     if corrects and _holds(folder, inputs):

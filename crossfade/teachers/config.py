@@ -190,7 +190,6 @@ class TeacherOptions(Section):
     train_labels: PositiveInt | None = None
     refine: RefinementConfig = RefinementConfig()
     propagate: NonNegativeInt = 2
-    optional: bool = False
     answers: str | None = None
     source_model: str | None = Field(default=None, repr=False)
     vote: VoteConfig | None = Field(default=VoteConfig(), repr=False)

@@ -7,7 +7,7 @@ down to having patches of both domains in one batch.
 from collections.abc import Mapping, Sequence
 
 import torch
-from pydantic import Field, NonNegativeFloat, NonNegativeInt, PositiveInt
+from pydantic import Field, NonNegativeInt, PositiveInt
 from torch import Tensor
 
 from crossfade.core.validation import Section
@@ -47,8 +47,6 @@ class HeadConfig(Section):
         target_steps: Steps of self-training, with as many labeled patches as patches of the target; 0: none. With
             `names`, the final head takes its place.
         batch: Patches of each domain in a step, in multiples of 8.
-        point_weight: How much an answer of `crossfade review` counts against the head's own prediction; 0: the
-            answers are not used.
         patches: The largest number of patches of a domain that it learns from; self-training takes a quarter as many.
             They are kept in memory, at 3, 6 or 8 KB each with the small, base or large DINOv2.
     """
@@ -56,7 +54,6 @@ class HeadConfig(Section):
     source_steps: NonNegativeInt = 300
     target_steps: NonNegativeInt = 100
     batch: PositiveInt = Field(default=256, multiple_of=DROPOUT_GROUPS)
-    point_weight: NonNegativeFloat = 0.3
     patches: PositiveInt = Field(default=MAX_PATCHES, repr=False)
 
 

@@ -12,12 +12,11 @@ from crossfade.core.files import expanded, read_json, write_json
 from crossfade.core.migrations.retired import RETIRED
 from crossfade.core.versions import TEACHING, name_of
 from crossfade.data.dataset import Domain, Place
-from crossfade.inference.averaging import AveragingConfig
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.answers.file import ANSWERS, answers_hash, read_answers
 from crossfade.teachers.base import LabeledPoint, Log, Teacher, TeacherContext, TeacherData
-from crossfade.teachers.config import OfflineConfig, TeacherOptions
+from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.label import propagate_labels, write_labels
@@ -28,8 +27,6 @@ from crossfade.teachers.select import varied_frames
 
 TEACHER, LABELS = "teacher.json", "labels.json"
 """The files that `fit_teacher` and `Labeler.label` write last, so that a folder with one is complete."""
-SOURCE_MODEL_AVERAGING = AveragingConfig(flip=OfflineConfig().flip, scales=OfflineConfig().scales)
-"""The test-time augmentation of a source model that labels without a teacher."""
 
 
 def fit_teacher(

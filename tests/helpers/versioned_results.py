@@ -42,18 +42,19 @@ from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.config import VoteConfig
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
+from crossfade.teachers.names import propagation, reading, weighing
 from crossfade.teachers.names.propagation import propagated
 from crossfade.teachers.names.siglip import PhraseScorer
 from crossfade.teachers.names.weighing import Check, NameWeights
-from crossfade.teachers.regions.clutter import without_clutter
+from crossfade.teachers.regions.clutter import MIN_SIMILARITY, NEIGHBORS, USUAL_QUANTILE, without_clutter
 from crossfade.teachers.regions.masks import Regions
-from crossfade.teachers.regions.outlines import Outlines
+from crossfade.teachers.regions.outlines import STEEPNESS, Outlines
 from crossfade.teachers.regions.sam import distinct
 from crossfade.teachers.regions.similarity import frame_embeddings
 from crossfade.teachers.rules import Rules
 from crossfade.teachers.teach import Labeler, fit_teacher, load_fitted
 from crossfade.teachers.vote import CANDIDATES
-from crossfade.teachers.vote.count import Vote
+from crossfade.teachers.vote.count import MIN_WEIGHT, SHARPNESS, Vote
 from crossfade.teachers.vote.predictions import Prediction
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains
@@ -234,7 +235,7 @@ def correction(folder: Path) -> np.ndarray:
     data, given = TeacherData(source, target, places), (context, folder / "teacher", 0, lambda values, step: None)
     FoundationTeacher.fit(config, data, *given)
     network = FoundationTeacher.load(config, context, folder / "teacher").network
-    corrector = Corrector(Outlines(network, ColorFinder(None, None, None)), target, places, config.head.point_weight)
+    corrector = Corrector(Outlines(network, ColorFinder(None, None, None)), target, places)
     found = [corrector.solve(points).scores(corrector.frame(places[3])), Corrected(corrector, points).labels(places[3])]
     found.append(np.full(100, 10 * corrector.solve(points).trust))  # more than the `SHARE` that may differ
     FoundationTeacher.correct(config, replace(data, points=points), *given)
@@ -254,6 +255,24 @@ def voting(folder: Path) -> np.ndarray:
     return np.ravel([Vote(VoteConfig(), each, pixels, domain.size).labels(predicted, place) for each in scores])
 
 
+def naming_rules(_folder: Path) -> np.ndarray:
+    """The options and the constants of names and regions."""
+    own = Rules()
+    names = own.centering, own.propagation, propagation.NEIGHBORS, own.cut_out_weight, reading.CUT_OUTS
+    words = propagation.SHARPNESS, own.thing_handicap, reading.SYNONYM_COSINE
+    weights = own.name_weight, weighing.MAX_EXPONENT, weighing.FLOOR
+    regions = own.region_similarity, own.min_outline_iou, own.patch_weight, own.learn_outlines, own.last_block
+    return np.array(
+        [*names, *words, *weights, *regions, MIN_SIMILARITY, NEIGHBORS, USUAL_QUANTILE, own.min_clutter, STEEPNESS]
+    )
+
+
+def voting_rules(_folder: Path) -> np.ndarray:
+    """The options and the constants of the vote."""
+    frames, *others = (each for _, each in VoteConfig() if np.isscalar(each))
+    return np.array([frames, SHARPNESS, MIN_WEIGHT, *others])
+
+
 MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
     "RENDERER": (renderer, 1.0),
     "OPTICAL_FLOW": (optical_flow, 1 / 16),
@@ -263,11 +282,11 @@ MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
     "NAMING": (naming, 0.01),
     "NAMING in regions": (naming_in_regions, 0.01),
     "NAMING of similarity": (similarity, 0.01),
-    "NAMING by its rules": (lambda _: np.array([*Rules().model_dump().values()]), 0.0),
+    "NAMING by its rules": (naming_rules, 0.0),
     "NAMING of clutter": (clutter, 0.01),
     "NAMING of outlines": (outlines, 0.01),
     "VOTING": (voting, 0.0),
-    "VOTING by its options": (lambda _: np.array([each for _, each in VoteConfig() if np.isscalar(each)]), 0.0),
+    "VOTING by its options": (voting_rules, 0.0),
     "CORRECTION": (correction, 0.01),
 }
 """Name of a number, and of a part that it covers → what gives a result, and by how much a value may differ."""

@@ -14,7 +14,7 @@ from crossfade.data.manifest import Reading
 from crossfade.media.images import read_image, read_label
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.video_network import Stream
-from crossfade.pipeline import train
+from crossfade.pipeline import fit
 from crossfade.pipeline.config.schema import check_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.offline import labeled_offline
@@ -168,7 +168,7 @@ def test_an_interrupted_training_finds_its_labels_again(project, monkeypatch):
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patch:
-        patch.setattr(train, "train", interrupt)
+        patch.setattr(fit, "train", interrupt)
         with pytest.raises(KeyboardInterrupt):
             train_recipe(workspace, params, "town", "second", 0, Runtime(device="cpu"))
     folder = workspace.checkpoints("adapt", "town", "second", "seed-0")

@@ -69,7 +69,7 @@ def test_the_head_learns_any_classes_from_labels(tmp_path, source, target, side)
     assert not (tmp_path / "cache/streets").exists()
 
 
-def test_labeled_points_overrule_what_the_source_has_taught(tmp_path, source, target):
+def test_labeled_points_overrule_what_the_source_has_taught(tmp_path, source, target, monkeypatch):
     place, options = (target.videos[0], 11), {"size": (128, 192)}
     truth = scene(11)
     old, new = np.bincount(truth.ravel(), minlength=3).argsort()[::-1][:2]
@@ -78,7 +78,8 @@ def test_labeled_points_overrule_what_the_source_has_taught(tmp_path, source, ta
     points = [
         LabeledPoint(place, x / width, y / height, int(new)) for y, x in zip(rows[::9], columns[::9], strict=True)
     ]
-    options["head"] = {"source_steps": 40, "target_steps": 40, "batch": 64, "point_weight": 10}
+    options["head"] = {"source_steps": 40, "target_steps": 40, "batch": 64}
+    monkeypatch.setattr("crossfade.teachers.answers.correction.ANSWER_WEIGHT", 10)
     teacher = fitted(tmp_path, source, target, points=points, **options)
     assert (teacher.predict(target, place).argmax(0).numpy()[rows, columns] == new).mean() > 0.9
 

@@ -54,7 +54,7 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
         _check(parts.footage, data_set_seems_whole(parts.footage))
         _check(parts.teacher, find_damage(parts.teacher, teacher_seems_whole) is None)
         folder, options = parts.teacher, fitted_options(parts.teacher)
-        if not isinstance(options, FoundationOptions) or not options.head.point_weight:
+        if not isinstance(options, FoundationOptions):
             raise UserError(f"the teacher of {out} cannot learn from answers: adapt with the default, a DINOv2 teacher")
         if "answers" in inputs_of(folder):
             _check(folder := parts.uncorrected, find_damage(folder) is None)
@@ -67,7 +67,7 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
         context = TeacherContext(space, out, parts.cache, choose_device(device))
         footage = locator(out, present_videos(out), target)
         outlines = FoundationTeacher.load(options, context, folder).outlines(options, context, folder)
-        corrector = Corrector(outlines, target, varied_frames(target, options.frames), options.head.point_weight)
+        corrector = Corrector(outlines, target, varied_frames(target, options.frames))
         findings = Report.read(out).findings  # a student is pretrained again, so it does not fix the classes
         has_model = options.source_model is not None if findings.pretrained else findings.has_source_model
         videos, summary = {video.name: video for video in target.videos}, read_note(parts.labels / LABELS) or {}

@@ -34,6 +34,8 @@ COMPONENTS, SAMPLED_PATCHES = 256, 4000
 """How many principal components of the features the regression reads, and on how many patches they are estimated."""
 INTERCEPT = 0.3
 """The constant feature. Through it, a few answers shift a class that the teacher sees too often everywhere."""
+ANSWER_WEIGHT = 0.3
+"""How much an answer counts against the head's own prediction."""
 RIDGE = 0.6
 """The penalty, for answers of weight 1. A weaker one lets single wrong answers harm a good teacher."""
 REGION_WEIGHT = 4.0
@@ -98,12 +100,11 @@ class Correction:
 class Corrector:
     """Solves the regression for a teacher and a target; all of it runs on the CPU."""
 
-    def __init__(self, outlines: Outlines, target: Domain, frames: Sequence[Place], weight: float) -> None:
-        """Find the principal components of some `frames`; `weight` is how much an answer counts, above 0."""
+    def __init__(self, outlines: Outlines, target: Domain, frames: Sequence[Place]) -> None:
+        """Find the principal components of some `frames`."""
         self.outlines = outlines
         self.target = target
         self.places = spread_evenly(frames, MAX_FRAMES)
-        self._ridge = RIDGE / weight
         network = outlines.network
         generator = torch.Generator().manual_seed(0)
         patches = (each.flatten(1).T for each in network.each(network.features.of, target, self.places, "features"))
@@ -137,7 +138,7 @@ class Corrector:
         vectors, probabilities, weights, labels = rows.split(columns, 1)
         lacking = (labels == torch.arange(max([known, *(point.label + 1 for point in named)]))).float()
         lacking[:, :known] -= trust * probabilities
-        penalty = self._ridge * torch.eye(dimensions)
+        penalty = RIDGE / ANSWER_WEIGHT * torch.eye(dimensions)
         weighted = (vectors * weights * (labels != IGNORE)).T
         solved = torch.linalg.solve(penalty + weighted @ vectors, weighted @ lacking)
         return Correction(trust, solved, torch.linalg.inv(penalty + (vectors * weights).T @ vectors), marks)

@@ -36,9 +36,8 @@ class Answer(Section):
         seconds: the time of that frame, if it is known.
         x, y: the point, as fractions of the frame's width and height from its top left corner.
         label: the name of the class; None: the person could not tell.
-        review: the id of the comparison that the point was drawn for. An answer counts only in that comparison; one
-            without an id, which was given to teach or written by hand, is used only for training.
-        taught: whether a model was trained on the answer, which excludes it from comparisons.
+        review: the id of the review that asked for it, which only releases up to 0.8.0 have written.
+        taught: whether a model was trained on the answer.
         picture: the thumbnail of the frame (see `to_text`), by which the answer finds it under any path.
         stroke: the further corners (x, y) of a line that begins at the point, and all of which has the class.
         region: the mask (see `mask_to_text`) that has the class; the point or the line only says where it was chosen.

@@ -22,9 +22,9 @@ def learn_answers(
     network = outlines.network
     left_to_model = network.frame.unknown if data.source_model is not None else ()
     points = [point for point in data.points if point.label not in (*left_to_model, IGNORE)]
-    if not points or not config.point_weight:
+    if not points:
         return [], outlines
-    corrected = Corrected(Corrector(outlines, data.target, data.frames, config.point_weight), points)
+    corrected = Corrected(Corrector(outlines, data.target, data.frames), points)
     points = [mark.point for marks in corrected.correction.marks.values() for mark in marks]
     new = sorted({point.label for point in points} & {*network.frame.unknown})
     places = dict.fromkeys([*data.frames, *(point.place for point in points if point.region)])

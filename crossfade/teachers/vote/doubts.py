@@ -51,7 +51,7 @@ def doubt_notes(doubts: Sequence[Dispute], classes: Sequence[str]) -> list[str]:
     names = ", ".join(dict.fromkeys(classes[each.label] for each in doubts))
     note = (
         f"Many regions of {names} are disputed, so the vote may be wrong. Check the examples at the end of "
-        f"{PREVIEW}. To settle them, label a few frames, or answer the first questions of crossfade review --teach "
+        f"{PREVIEW}. To settle them, label a few frames, or answer the first questions of crossfade review "
         "on a result of crossfade adapt."
     )
     return [note] if doubts else []

@@ -56,7 +56,7 @@ def fitted(tmp_path_factory):
 def corrector(fitted):
     data, context, folder = fitted
     network = FoundationTeacher.load(CONFIG, context, folder).network
-    return Corrector(Outlines(network, ColorFinder(None, None, None)), data.target, data.frames, 0.3)
+    return Corrector(Outlines(network, ColorFinder(None, None, None)), data.target, data.frames)
 
 
 def on_the_block(data, k, label=BLUE):
@@ -126,7 +126,7 @@ def test_lines_teach_a_part_that_no_region_outlines(fitted, corrector, monkeypat
     data = fitted[0]
     points = [on_the_block(data, k) for k in range(3)]
     outlines = replace(corrector.outlines, rules=Rules(region_similarity=-1))  # as if it looked like its region
-    corrected = Corrected(Corrector(outlines, data.target, data.frames, 0.3), points)
+    corrected = Corrected(Corrector(outlines, data.target, data.frames), points)
     assert corrected.outlines.parts == {BLUE}
     assert (corrected.labels(data.frames[8], (32, 48))[scene(8) == BLUE] == BLUE).mean() > 0.6
 

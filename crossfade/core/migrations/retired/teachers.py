@@ -7,6 +7,7 @@ RETIRED: dict[str, object] = {
     "teachers.*.head.alignment": 0.0,
     "teachers.*.head.class_balance": 0.3,
     "teachers.*.head.lr": 1e-3,
+    "teachers.*.head.point_weight": 0.3,
     "teachers.*.head.source_weight": 1.0,
     "teachers.*.head.target_lr": 3e-4,
     "teachers.*.optional": ...,
