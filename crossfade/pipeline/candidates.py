@@ -7,7 +7,7 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, final
 
-from crossfade.core.errors import UserError, error_context
+from crossfade.core.errors import UserError
 from crossfade.core.files import read_json, sha256, write_json
 from crossfade.core.spacing import spread_evenly
 from crossfade.core.steps import NOTE, inputs_of, make_once
@@ -170,11 +170,9 @@ def _train_students(labeling: Labeling, vote: VoteConfig, runtime: Runtime) -> d
     pair, config = labeling.pair, labeling.config
     folders = {name: labeling.candidates / name for name in vote.candidates if name in vote.students}
     for name, folder in folders.items():
-        with error_context(f"teachers.{labeling.teacher}.vote.students.{name}"):
-            run = Run.candidate(pair, labeling.pretrained, labeling.teacher, config, vote.students[name], folder)
+        run = Run.candidate(pair, labeling.pretrained, labeling.teacher, config, vote.students[name], folder)
         if run.is_done():
             continue
-        runtime.announce(run.stage)
         source, few = pair.source, labeling.few_labels
         assert source is not None
         if vote.students[name].restyle:
@@ -185,7 +183,6 @@ def _train_students(labeling: Labeling, vote: VoteConfig, runtime: Runtime) -> d
 
 
 def _predict(labeling: Labeling, vote: VoteConfig, folders: dict[str, Path], runtime: Runtime) -> None:
-    runtime.announce("candidates")
     pair, labeler = labeling.pair, labeling.labeler(runtime)
     students = {name: Student.of(load_model(each).network, labeler.context) for name, each in folders.items()}
     for student in students.values():

@@ -41,7 +41,6 @@ def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
     """
     if keep and run.is_done():
         return run.folder
-    runtime.announce(run.step)
     trainer = Trainer(run.training, runtime)
     return train(run, trainer, *method_and_domains(run, trainer))
 
@@ -59,9 +58,7 @@ def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> 
         tracker: Tracker = NoTracker()
         if trainer.runtime.track:
             memo = run.checkpoints / f"mlflow-{digest}.txt"
-            tracker = open_tracker(
-                run.pair.workspace.experiment(run.pair.name), f"{run.prefix}{run.name} seed-{run.seed}", memo=memo
-            )
+            tracker = open_tracker(run.pair.name, f"{run.prefix}{run.name} seed-{run.seed}", memo=memo)
         trainer = replace(trainer, tracker=tracker, runtime=replace(trainer.runtime, title=run.title))
         try:
             run.announce(tracker)

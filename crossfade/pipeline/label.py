@@ -31,18 +31,11 @@ from crossfade.training.tracking.provenance import read_run
 
 
 def label(
-    workspace: Workspace,
-    params: Params,
-    pair_name: str,
-    teacher: str,
-    network: str,
-    seed: int,
-    runtime: Runtime,
-    shown: bool = True,
+    workspace: Workspace, params: Params, pair_name: str, teacher: str, network: str, seed: int, runtime: Runtime
 ) -> Path:
     """Pseudo-label the target with a fitted teacher and the source model `network`, and return the labels' folder.
 
-    If the labels are `shown`, it prints what each class was learned from.
+    It prints what each class was learned from.
 
     Raises:
         UserError: the pair is not indexed, or the stage `teach`, `pretrain` or `candidates` has not run.
@@ -59,7 +52,6 @@ def label(
         inputs["vote"] = None
 
     def write() -> None:
-        runtime.announce("label")
         labeler = labeling.labeler(runtime)
         if labeling.vote is None:
             summary = labeler.label(labeling.pair.target, folder)
@@ -67,8 +59,7 @@ def label(
             summary = _label_by_vote(labeling, labeling.vote, labeler, folder)
         if runtime.track:
             _log(labeling, folder, summary)
-        if shown:
-            print(*class_lines(summary), f"check the pseudo-labels on {folder / PREVIEW}", sep="\n", flush=True)
+        print(*class_lines(summary), f"check the pseudo-labels on {folder / PREVIEW}", sep="\n", flush=True)
 
     with processes.main_process_first():  # the other processes reuse its result
         make_once(folder, inputs, write)
@@ -111,8 +102,7 @@ def _log(labeling: Labeling, folder: Path, summary: Mapping[str, Any]) -> None:
     """Add the preview, the summary and the result of the vote to the teacher's run."""
     if (run := read_run(labeling.fitted).get("mlflow_run")) is None:
         return
-    experiment = labeling.pair.workspace.experiment(labeling.pair.name)
-    tracker = open_tracker(experiment, f"teach {labeling.teacher} seed-{labeling.seed}", run)
+    tracker = open_tracker(labeling.pair.name, f"teach {labeling.teacher} seed-{labeling.seed}", run)
     for name in (PREVIEW, LABELS):
         tracker.file(folder / name, f"pseudo-labels for {labeling.network}")
     for name, values in summary.get("vote", {}).items():

@@ -3,7 +3,7 @@
 The same description is recorded in run.json, in the model card and in MLflow.
 """
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
@@ -80,8 +80,8 @@ class Run:
     train_labels: int | None = None
     teacher: LoadedTeacher | None = None
     steady: bool = False
-    size: tuple[int, int] | None = field(default=None, repr=False)
-    place: Path | None = field(default=None, repr=False)
+    size: tuple[int, int] | None = None
+    place: Path | None = None
 
     @staticmethod
     def pretraining(pair: DomainPair, params: Params, network: str, seed: int) -> "Run":

@@ -74,12 +74,11 @@ def teach(
     corrects = bool(points) and isinstance(config, FoundationOptions)
 
     def fit(place: Path, known: Sequence[LabeledPoint]) -> None:
-        runtime.announce("teach")
         few = None if config.train_labels is None else pair.few_labels(config.train_labels)
         model = named_source_model(pair, config)
         asked = None if model is None else ModelTeacher(model.network.to(context.device), ONCE, model.size)
         name = f"teach {teacher} seed-{seed}"
-        with tracked_run(workspace.experiment(pair_name), name, runtime.track, tags, inputs["parameters"]) as run:
+        with tracked_run(pair_name, name, runtime.track, tags, inputs["parameters"]) as run:
             log_data(run.tracker, pair, inputs["data"])
             fit_teacher(config, pair.source, pair.target, few, context, place, seed, run.tracker.metrics, known, asked)
             if (place / DESCRIPTION).is_file():
@@ -120,7 +119,7 @@ def located_answers(pair: DomainPair, params: Params, teacher: str) -> Located:
     config, target = params.teachers[teacher], pair.target
     if config.answers is None:
         return Located({}, Counter())
-    file = answers_file(config, pair.workspace.user_files)
+    file = answers_file(config, pair.workspace.root)
     if not (answers := read_answers(file)) or isinstance(config, ModelOptions):
         return Located({}, Counter(f"the teacher {config.title} is frozen" for answer in answers if answer.label))
     splits = {clip.split for clip in target.manifest.videos} - {pair.config.evaluate_on}
@@ -167,21 +166,15 @@ def _holds(folder: Path, inputs: Mapping[str, Any]) -> bool:
 
 def _has_learned_file(folder: Path, inputs: dict[str, Any], config: TeacherOptions, workspace: Workspace) -> bool:
     """Recognize a teacher that was stored up to 0.8.0, whose record has a hash of its answers with their pictures."""
-    answers, versions = read_answers(answers_file(config, workspace.user_files)), inputs["versions"]
+    answers, versions = read_answers(answers_file(config, workspace.root)), inputs["versions"]
     version = versions["teacher"].replace(answers_hash(answers), answers_hash(answers, with_pictures=True))
     return _holds(folder, inputs | {"versions": versions | {"teacher": version}})
-
-
-def are_learned(params: Params, teacher: str, network: str) -> bool:
-    """Tell whether a recipe trains on a teacher's pseudo-labels for a network; DVC writes them for every network."""
-    sources = (each.method.other_teacher for each in map(params.recipe, params.recipe_names) if each.network == network)
-    return any(source is not None and source.name == teacher for source in sources)
 
 
 def teacher_context(pair: DomainPair, runtime: Runtime, workers: int = 1) -> TeacherContext:
     """Return the classes, folders and device with which the teachers of a pair work."""
     place, device = pair.workspace, choose_device(runtime.device)
-    return TeacherContext(pair.label_space, place.user_files, place.predictions, device, workers)
+    return TeacherContext(pair.label_space, place.root, place.predictions, device, workers)
 
 
 def named_source_model(pair: DomainPair, config: TeacherOptions) -> Model | None:

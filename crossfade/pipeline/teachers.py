@@ -2,7 +2,7 @@
 
 import hashlib
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 from crossfade.core.errors import UserError
@@ -44,7 +44,7 @@ class LoadedTeacher:
     share: float = 1.0
     train_labels: int | None = None
     warnings: tuple[str, ...] = ()
-    rehearsed: Domain | None = field(default=None, repr=False)
+    rehearsed: Domain | None = None
 
 
 def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: Path | None) -> LoadedTeacher | None:

@@ -3,7 +3,6 @@
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from crossfade.core.device import choose_device
 from crossfade.core.environment import is_on
@@ -24,7 +23,6 @@ from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.training.config import Runtime
 from crossfade.training.diagnosis import PseudoLabelMonitor
 from crossfade.training.distributed import make_accelerator
-from crossfade.training.tracking.provenance import read_run
 
 Stage = tuple[str, ...]
 """A stage of dvc.yaml and the entries of params.yaml that it works on, such as ("label", teacher, network)."""
@@ -74,24 +72,17 @@ def stages_of(params: Params, name: str) -> list[Stage]:
 
 
 def run_stage(
-    workspace: Workspace,
-    params: Params,
-    pair: str,
-    stage: Stage,
-    seed: int,
-    runtime: Runtime,
-    workers: int = 1,
-    **options: Any,
+    workspace: Workspace, params: Params, pair: str, stage: Stage, seed: int, runtime: Runtime, workers: int = 1
 ) -> Path:
-    """Run a stage unless its result is up to date, and return its folder; `options` are for `teach` or `label`."""
+    """Run a stage unless its result is up to date, and return its folder; a teacher renders with the `workers`."""
     kind, name, *more = stage
     if kind == "teach":
         with make_accelerator(runtime.device).main_process_first():  # the other processes reuse its results
-            return teach(workspace, params, pair, name, seed, runtime, workers, **options)
+            return teach(workspace, params, pair, name, seed, runtime, workers)
     if kind == "candidates":
         return store_candidates(workspace, params, pair, name, more[0], seed, runtime)
     if kind == "label":
-        return label(workspace, params, pair, name, more[0], seed, runtime, **options)
+        return label(workspace, params, pair, name, more[0], seed, runtime)
     return (pretrain if kind == "pretrain" else adapt)(workspace, params, pair, name, seed, runtime, keep=True)
 
 
@@ -139,10 +130,3 @@ def adapt(
             with atomic_folder(folder) as temporary:
                 write_json(temporary / LEFT_OUT, {"reason": str(reason)})
         return folder
-
-
-def is_newer_than_its_start(workspace: Workspace, folder: Path) -> bool:
-    """Tell whether an adapted model was made after its pretrained network, which `dvc repro --force` makes anew."""
-    run = read_run(folder)
-    start = read_run(workspace.pretrained(run["pair"], run["network"], run["seed"])) if "network" in run else {}
-    return "finished" in start and bool(start["finished"] <= run["finished"])

@@ -191,8 +191,8 @@ class TeacherOptions(Section):
     refine: RefinementConfig = RefinementConfig()
     propagate: NonNegativeInt = 2
     answers: str | None = None
-    source_model: str | None = Field(default=None, repr=False)
-    vote: VoteConfig | None = Field(default=VoteConfig(), repr=False)
+    source_model: str | None = None
+    vote: VoteConfig | None = VoteConfig()
 
     @property
     def title(self) -> str:

@@ -26,7 +26,7 @@ from crossfade.teachers.answers.learning import learn_answers
 from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.fitting import Fitting
-from crossfade.teachers.foundation_options import FoundationOptions as FoundationOptions
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.names.siglip import SIGLIP
 from crossfade.teachers.overview import UNCLAIMED, Understood
 from crossfade.teachers.published import WEIGHTS

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Literal
 
-from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
+from pydantic import NonNegativeInt, PositiveInt, model_validator
 
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.head import HeadConfig
@@ -40,13 +40,13 @@ class FoundationOptions(TeacherOptions):
     pretrained: bool = True
     size: tuple[PositiveInt, PositiveInt] = (480, 640)
     source_frames: PositiveInt = 16
-    label_every: PositiveInt | None = Field(default=None, repr=False)
+    label_every: PositiveInt | None = None
     names: str | None = None
     regions: str | None = None
     towns: NonNegativeInt = 0
     street_head: bool = False
     head: HeadConfig = HeadConfig()
-    rules: Rules = Field(default=Rules(), repr=False)
+    rules: Rules = Rules()
     precision: Literal["fastest", "fp32"] = "fastest"
 
     @model_validator(mode="before")

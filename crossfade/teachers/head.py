@@ -54,7 +54,7 @@ class HeadConfig(Section):
     source_steps: NonNegativeInt = 300
     target_steps: NonNegativeInt = 100
     batch: PositiveInt = Field(default=256, multiple_of=DROPOUT_GROUPS)
-    patches: PositiveInt = Field(default=MAX_PATCHES, repr=False)
+    patches: PositiveInt = MAX_PATCHES
 
 
 def supervise(

@@ -58,14 +58,13 @@ def target(tmp_path):
 def test_the_head_learns_any_classes_from_labels(tmp_path, source, target, side):
     """Even random features tell colors apart."""
     logged = {}
-    head = {"source_steps": 40, "target_steps": 10, "batch": 64, "alignment": 0.01}
+    head = {"source_steps": 40, "target_steps": 10, "batch": 64}
     domains = (source, target, None) if side == "source" else (None, target, source)
     teacher = fitted(tmp_path, *domains, lambda values, _: logged.update(values), size=(128, 192), head=head)
     probabilities = teacher.predict(target, (target.videos[0], 11))
     torch.testing.assert_close(probabilities.sum(0), torch.ones(target.size))
     assert (probabilities.argmax(0).numpy() == scene(11)).mean() > 0.9
     assert {"loss/source", "loss/target"} <= logged.keys()
-    assert ("loss/alignment_mmd" in logged) == (side == "source")
     assert not (tmp_path / "cache/streets").exists()
 
 

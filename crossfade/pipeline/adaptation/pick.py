@@ -52,7 +52,7 @@ from crossfade.pipeline.adaptation.without_checksums import data_set_seems_whole
 from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.run import FINE_TUNING
-from crossfade.pipeline.teach import are_learned, teacher_context
+from crossfade.pipeline.teach import teacher_context
 from crossfade.pipeline.workspace import TARGET, Workspace
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.label import read_pseudo_labels
@@ -191,7 +191,7 @@ def _of_project(workspace: Workspace, device: str | None) -> "_Adaptation":
     params = read_params()
     pair, seed = next(iter(params.pairs)), params.seeds[0]
     data = params.data_sets[params.pairs[pair].target]
-    taught = [each for each in product(params.teachers, params.networks) if are_learned(params, *each)]
+    taught = [each for each in product(params.teachers, params.networks) if each in params.learned]
     if not taught or not isinstance(data, OwnFolderConfig | FootageConfig):
         raise UserError(
             f"pick needs a target of your own and a recipe with a teacher, and the pair '{pair}' lacks one of them: "

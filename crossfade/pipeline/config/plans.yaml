@@ -25,6 +25,8 @@ recipes:
       rules: {patch_weight: 1.0}   # where regions fail, the detail branch draws the outlines
       vote:
         candidates: [teacher, refined_teacher, recolored]
+        students:      # the source model goes on as it was pretrained, but on recolored frames, and its encoder learns
+          recolored: {method: {name: mean_teacher, new_head: false, recolor: 0.5}}
         scored_frames: 40   # with 8, the choice of frames can decide a close vote
         prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
         dispute: 1.0

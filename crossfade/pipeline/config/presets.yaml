@@ -91,6 +91,7 @@ recipes:               # params.yaml adds the `network`
       seed_offset: 1000
   tuned_mean_teacher:  # `dinov2_tuned` goes on from the best student of the vote, and relabels its crops
     preset: tuned_source
+    start_from: best_student
     method: {teacher: {kind: pseudo_labels, name: dinov2}, recolor: 0.5, whole_frames: 0.6}
     fine_tuning: 0.5   # the share of its steps that follows on a few labeled frames, if there are any
     training:

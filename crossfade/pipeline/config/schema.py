@@ -515,6 +515,11 @@ def _check_references(params: Params, root: Path = Path()) -> None:
         for candidate in options.vote.candidates if options.vote else ():
             if candidate not in CANDIDATES:
                 raise unknown_name(f"candidate (teachers.{name}.vote)", candidate, CANDIDATES, extensible=True)
+        for candidate, student in options.vote.students.items() if options.vote else ():
+            where, method = f"teachers.{name}.vote.students.{candidate}", str(student.method.get("name"))
+            _check_known(f"method ({where}.method.name)", method, METHODS)
+            validated(METHODS[method].config_class, student.method, f"{where}.method")
+            validated(TrainingConfig, {"steps": 1} | student.training, f"{where}.training")
     _check_pretraining("pretraining", params.pretraining.method)
     for name, recipe in params.recipes.items():
         _check_recipe(params, f"recipes.{name}", recipe)

@@ -100,9 +100,8 @@ def test_a_recipe_says_where_it_starts_and_its_pseudo_labels_carry_the_anchor(pl
     file, given = place.pseudo_labels(*NAMES) / "labels.json", params({"start_from": start_from})
     write_json(file, read_json(file) | {"best_student": "restyled", "teacher_share": 0.125})
     run = Run.adaptation(indexed_pair(place, given, "town"), given, "own", 0)
-    start = (
-        place.candidates(*NAMES) / "restyled" if start_from == "best_student" else place.pretrained("town", "fine", 0)
-    )
+    student, source_model = place.candidates(*NAMES) / "restyled", place.pretrained("town", "fine", 0)
+    start = student if start_from == "best_student" else source_model
     assert run.pretrained["weights"] == load_model(start).description["weights"]
     assert (run.method, run.facts()["parameters"]["recipe"]["method"]["anchor"]) == (given.recipes["own"].method, 0.125)
     method, _ = method_and_domains(run, Trainer(run.training, Runtime(device="cpu")))
