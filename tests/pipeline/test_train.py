@@ -44,10 +44,9 @@ def test_a_side_without_any_optical_flow_is_stood_in_for(tmp_path):
 def test_a_side_without_optical_flow_is_refused_where_it_is_learned_from(tmp_path):
     domain = video_on_disk(tmp_path, optical_flow=False)
     network = build_video_network(VideoNetworkConfig(frame=FRAME, temporal=DAVSS), 4)
-    whole, still = (build_method("davss", network, ("a", "b", "c", "d"), **{"stage": s}) for s in ("all", "distortion"))
+    method = build_method("davss", network, ("a", "b", "c", "d"))
     with pytest.raises(UserError, match="needs optical flow from each frame of 'toy' to the frame 1 before it"):
-        dataset_for(domain, whole.target_needs)
-    assert dataset_for(domain, still.target_needs) is not None
+        dataset_for(domain, method.target_needs)
 
 
 FRAME = FrameModelConfig(kind="deeplab", encoder="test_efficientnet", pretrained=False, channels=8, skip_channels=4)
