@@ -147,7 +147,7 @@ def _merged_parts(given: Given) -> Values:
     for key, section in SECTIONS.items():
         if KEY in values.get(key, ()):
             values[key] = merged(preset(section, values[key][KEY]), values[key])
-    return _plain(values)
+    return _plain(values) | {"size": tuple(values["size"])}
 
 
 def _network(values: Values, given: Given) -> Values:
