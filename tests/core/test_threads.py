@@ -1,11 +1,12 @@
 """Work on several frames at once, or beside another step."""
 
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import torch
 
-from crossfade.core.threads import in_background, parallel_map, per_thread
+from crossfade.core.threads import parallel_map, per_thread
 
 
 def test_two_items_are_worked_on_at_once_with_one_thread_each(two_threads):
@@ -16,10 +17,8 @@ def test_two_items_are_worked_on_at_once_with_one_thread_each(two_threads):
         return item, torch.get_num_threads(), torch.is_grad_enabled()
 
     assert list(parallel_map(work, range(6), True)) == [(item, 1, False) for item in range(6)]
-    later = []
-    with in_background(lambda _: later.append(torch.get_num_threads())):
-        assert torch.get_num_threads() == 2
-    assert later == [2]
+    with ThreadPoolExecutor(1) as later:
+        assert later.submit(torch.get_num_threads).result() == torch.get_num_threads() == 2
 
 
 def test_work_that_is_not_parallel_stays_in_the_calling_thread(two_threads):

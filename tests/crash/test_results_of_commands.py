@@ -3,7 +3,6 @@
 import os
 import shutil
 import signal
-from contextlib import contextmanager
 from itertools import count, groupby
 from pathlib import Path
 from typing import NamedTuple
@@ -18,7 +17,6 @@ from helpers.quick_adaptation import make_quick
 
 from crossfade.core import lease
 from crossfade.data import manifest_io
-from crossfade.pipeline.adaptation import compare
 
 pytestmark = [pytest.mark.slow, pytest.mark.forks, pytest.mark.usefixtures("needs_strace")]
 
@@ -42,12 +40,6 @@ class Trial(NamedTuple):
         return found
 
 
-@contextmanager
-def in_turn(task):
-    task(lambda: None)
-    yield
-
-
 @pytest.fixture(scope="module")
 def place(tmp_path_factory):
     """A folder with a finished adaptation, and its copy. Commands write in one thread, since strace counts in each."""
@@ -57,7 +49,6 @@ def place(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         make_quick(patch)
         patch.setattr(os, "fsync", lambda _: None)  # no test here disturbs a sync, and what is written survives a kill
-        patch.setattr(compare, "in_background", in_turn)
         patch.setattr(manifest_io, "MIN_FILE_AGE_SECONDS", 0.0)  # or the clock would decide what is written
         patch.setattr(ReviewServer, "serve_forever", last_answer)
         patch.setenv("SSH_CONNECTION", "")  # no browser opens
