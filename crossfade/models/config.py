@@ -67,6 +67,9 @@ class ComponentConfig(BaseModel):
 
     The arguments are checked against the `config_class` of the registered class when the component is built
     (`validated`); the checks of params.yaml do the same before anything runs.
+
+    Attributes:
+        kind: the name under which it is registered.
     """
 
     model_config = ConfigDict(extra="allow", frozen=True)

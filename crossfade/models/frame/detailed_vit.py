@@ -34,7 +34,7 @@ class DetailedViTConfig(FrozenViTConfig):
 
 @final
 class DetailedViT(FrameModel):
-    """A `FrozenViT` whose last blocks may learn, and a `DetailBranch`. The head's own logits are the auxiliary ones."""
+    """A `frozen_vit` whose last blocks may learn, and a detail branch. The head's logits are the auxiliary ones."""
 
     config_class = DetailedViTConfig
 

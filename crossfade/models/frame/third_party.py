@@ -46,8 +46,8 @@ class OwnModelConfig(Arguments):
     """The arguments of `OwnModel`, which `crossfade.models.third_party` detects.
 
     Attributes:
-        library: what builds the module: a key of `PACKAGES`, or "module" for one that this program has loaded.
-        config: the module's configuration as its library stores it; {"name": a key of `LOADED`} for "module".
+        library: what builds the module: a library, or "module" for one that this program has loaded.
+        config: the module's configuration as its library stores it; for "module", only a `name` for it.
         mean: subtracted from pixel values in [0, 1], in the module's channel order.
         std: the divisor of that normalization.
         bgr: whether the module expects blue first.
