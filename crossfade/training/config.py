@@ -1,6 +1,5 @@
 """The settings of a training: those that can change its result, and those that cannot."""
 
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal, Self
 
@@ -71,7 +70,6 @@ class Runtime:
         figure_every: steps between figures; 0: no figures.
         track: whether the run is recorded in MLflow.
         title: name of the training in messages and in the progress bar.
-        announce: is called with the name of a stage of the pipeline when that has work to do.
     """
 
     device: str | None = None
@@ -83,4 +81,3 @@ class Runtime:
     figure_every: int = 100
     track: bool = True
     title: str = "training"
-    announce: Callable[[str], None] = field(default=lambda stage: None, repr=False, compare=False)

@@ -9,7 +9,6 @@ import numpy as np
 import torch
 from helpers.toy_video import COLORS
 
-from crossfade.models.frozen.features import Entry
 from crossfade.teachers.regions.masks import Regions
 
 _FOLDERS = []
@@ -58,9 +57,6 @@ class ColorFinder:
 
     def __init__(self, name, root, features):
         pass
-
-    def entry(self, size, read):
-        return Entry(0, read)
 
     def regions(self, image):
         ids = np.abs(cv2.resize(image, (96, 96))[:, :, None] - COLORS[:3].astype(int)).sum(-1).argmin(-1)

@@ -9,8 +9,6 @@ import numpy as np
 import torch
 from helpers.toy_video import COLORS
 
-from crossfade.models.frozen.features import Entry
-
 WORDS = "a photo of the . red green blue sky road water fish reef".split()  # noqa: SIM905
 _FOLDERS = []
 
@@ -47,9 +45,6 @@ class ColorScorer:
 
     def whole(self, image):
         return self.scores(cv2.resize(image, (48, 48)))[:, 1, 1]
-
-    def entry(self, size, read):
-        return Entry(0, read)
 
     def scores(self, image, keep_features=True):
         grid = cv2.resize(image, (-(-image.shape[1] // 16), -(-image.shape[0] // 16)), interpolation=cv2.INTER_AREA)

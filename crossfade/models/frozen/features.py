@@ -5,14 +5,13 @@ other seeds, other settings and the pseudo-labels need no further forward pass t
 """
 
 import hashlib
-import logging
 import math
 import os
 import threading
 from collections.abc import Callable, Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import NamedTuple, final
+from typing import final
 
 import numpy as np
 import torch
@@ -20,8 +19,6 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.core.files import DAMAGED_ZIP, atomic_path, expanded
-from crossfade.core.progress import readable
-from crossfade.core.room import check_disk, free_disk
 from crossfade.data.dataset import frame_to_tensor
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frozen.precision import Precision, ReducedEncoder
@@ -31,29 +28,6 @@ VARIABLE = "CROSSFADE_FEATURES"
 """The environment variable that names a folder of features which several projects or adaptations share."""
 FEATURES = "features"
 """The name of their folder in a teacher's cache."""
-MIN_ANNOUNCED = 10**7
-"""Bytes from which the size of the features is worth a message."""
-
-_log = logging.getLogger(__name__)
-
-
-class Entry(NamedTuple):
-    """A file that is going to be cached.
-
-    Attributes:
-        values: how many numbers it holds.
-        read: returns its frame; None: the file cannot be looked up beforehand, and counts as missing.
-        key: as for `FeatureCache.derived`.
-    """
-
-    values: int
-    read: Callable[[], NDArray[np.uint8]] | None = None
-    key: str = ""
-
-    @property
-    def size(self) -> int:
-        """The bytes on the disk, with a block for the file's header and its rounding."""
-        return 2 * self.values + 4096
 
 
 @final
@@ -118,32 +92,6 @@ class FeatureCache:
         """Return the shape (C, h, w) of the features of a frame whose shape begins with (H, W)."""
         ((stride, channels),) = self.model.channels.items()
         return channels, math.ceil(size[0] / stride), math.ceil(size[1] / stride)
-
-    def entry(self, size: Sequence[int], read: Callable[[], NDArray[np.uint8]] | None = None) -> Entry:
-        """Describe what `of` caches for the frame of (H, W) that `read` returns."""
-        return Entry(math.prod(self.shape(size)), read)
-
-    def check_room(self, owner: str, entries: Sequence[Entry]) -> None:
-        """Say how much disk the entries of an `owner`, such as "teacher", take.
-
-        Raises:
-            UserError: the disk has no room for those that are not cached yet.
-        """
-        if self.folder is None:
-            return
-        total = sum(entry.size for entry in entries)
-        # Looking an entry up reads its frame, which is not worth the time while there is room for all.
-        if total > free_disk(self.folder):
-            advice = f"name a folder on a larger disk in the environment variable {VARIABLE}"
-            check_disk(self.folder, self._missing(entries), f"the {owner}'s feature cache", advice)
-        if total >= MIN_ANNOUNCED:
-            _log.warning("the %s's features take about %s in %s", owner, readable(total), self.folder)
-
-    def _missing(self, entries: Sequence[Entry]) -> int:
-        """Return the bytes of the entries that are not cached, counting those of equal frames once."""
-        files = {self._file(entry.key, entry.read()): entry.size for entry in entries if entry.read is not None}
-        unknown = sum(entry.size for entry in entries if entry.read is None)
-        return unknown + sum(size for file, size in files.items() if not file.is_file())
 
     def _file(self, key: str, image: NDArray[np.uint8]) -> Path:
         assert self.folder is not None
