@@ -10,7 +10,7 @@ READY := .venv/ready
 SHIPPED := crossfade/models/shipped
 LOWEST := .venv/lowest
 # What calls the libraries most: the readers, an adaptation from names, and the exports.
-LOWEST_TESTS := tests/data/test_video*.py tests/media/test_images.py tests/data/test_maps.py tests/labels/test_label_arrays.py \
+LOWEST_TESTS := tests/media/test_video*.py tests/media/test_images.py tests/data/test_maps.py tests/labels/test_label_arrays.py \
   tests/datasets/test_photos.py tests/pipeline/adaptation/test_from_classes.py tests/inference/test_deploy.py tests/inference/test_remembering.py
 # A worker that crashes fails the run at once; with a replacement for it, pytest-xdist can wait forever.
 PYTEST = OMP_NUM_THREADS=1 pytest -n 2 --dist loadfile --no-loadscope-reorder --max-worker-restart 0 $(PYTEST_OPTIONS)

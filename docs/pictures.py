@@ -3,8 +3,7 @@
 python docs/pictures.py                   the diagrams of the pipeline and of STCL's mixing
 python docs/pictures.py demo FOLDER       both domains, the animation and the recipe's steps, of the demo
 python docs/pictures.py names FOLDER      frames of drives/, for the adaptation to class names in docs/own-footage.md
-python docs/pictures.py review FOLDER     the page of a review, for the adaptation to drive.mp4
-python docs/pictures.py teach FOLDER      the page of `review --teach`, for the same adaptation
+python docs/pictures.py teach FOLDER      the page of `crossfade review`, for the adaptation to drive.mp4
 python docs/pictures.py mlflow URL        MLflow's comparison for the demo, while `mlflow ui` serves it
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/clusters.md
 
@@ -33,8 +32,6 @@ from PIL import Image, ImageDraw, ImageFont
 
 if TYPE_CHECKING:
     from playwright.sync_api import Page
-
-    from crossfade.review.web import PageServer
 
 PROJECT = Path(__file__).absolute().parents[1]
 IMAGES = PROJECT / "docs/images"
@@ -236,7 +233,7 @@ def draw_steps(project: Path) -> None:
     for mask in regions.at(target.size).logits.numpy() > 0:
         outlined[(mask != np.roll(mask, 1, 0)) | (mask != np.roll(mask, 1, 1))] = 255
     labeled = read_pseudo_labels(target, place.pseudo_labels("belt", "dinov2", "dinov2_small", 0))
-    models = place.pretrained("belt", "dinov2_small", 0), place.model("belt", "detail_stcl", 0)
+    models = place.pretrained("belt", "dinov2_small", 0), place.model("belt", "adapted", 0)
     before, after = (cf.predict(cf.load_model(model), image).labels for model in models)
 
     def painted(labels: np.ndarray) -> np.ndarray:
@@ -272,31 +269,16 @@ def draw_names(folder: str) -> None:
     Image.fromarray(sheet).save(IMAGES / "names.jpg", quality=90, optimize=True)
 
 
-def shoot_review(folder: str) -> None:
-    """Take a screenshot of the page of `crossfade review`, with the answers that the folder has."""
-    from crossfade.pipeline.adaptation.result import open_review
-    from crossfade.review.pictures import read_pictures
-    from crossfade.review.server import ReviewServer
-
-    review = open_review(Path(folder))
-    _shoot_server(ReviewServer(review, read_pictures(review.predictions, Path(folder))), "review.jpg", 1100)
-
-
 def shoot_lesson(folder: str) -> None:
-    """Take a screenshot of the page of `crossfade review --teach`."""
+    """Take a screenshot of the page of `crossfade review`."""
     from crossfade.pipeline.adaptation.teaching import open_lesson
     from crossfade.review.lesson_server import LessonServer
 
-    _shoot_server(LessonServer(open_lesson(Path(folder))), "teach.jpg", 1200)
-
-
-def _shoot_server(server: "PageServer", name: str, width: int) -> None:
-    with server, browser_page(width, 860) as page:
+    with LessonServer(open_lesson(Path(folder))) as server, browser_page(1200, 860) as page:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         page.goto(server.address)
         page.wait_for_selector("body[aria-busy=false]")
-        page.wait_for_timeout(500)  # the interval slides into place
-        page.screenshot(path=IMAGES / name, quality=80)
+        page.screenshot(path=IMAGES / "teach.jpg", quality=80)
         server.shutdown()
 
 
@@ -307,7 +289,7 @@ def shoot_mlflow(url: str) -> None:
     with browser_page(1400, 760) as page:
         view = urllib.parse.urlencode({"orderByKey": "metrics.`eval/miou`", "compareRunsMode": "CHART"})
         page.goto(f"{url}/#/experiments/{experiment}/runs?{view}&workflowType=machine_learning")
-        page.get_by_text("detail_stcl seed-0").first.wait_for()
+        page.get_by_text("adapted seed-0").first.wait_for()
         page.mouse.click(1364, 36)  # closes the side panel that MLflow opens on a first visit
         page.get_by_placeholder("Search metric charts").fill("eval/miou$|eval/temporal_consistency$")
         save_screenshot(page, "mlflow-runs.png")
@@ -357,7 +339,6 @@ if __name__ == "__main__":
     commands = {
         "demo": draw_demo,
         "names": draw_names,
-        "review": shoot_review,
         "teach": shoot_lesson,
         "mlflow": shoot_mlflow,
         "prefect": shoot_prefect,

@@ -12,9 +12,8 @@ from pathlib import Path
 from typing import Any, Literal, NamedTuple, get_args, get_origin
 
 import yaml
-from pydantic import BaseModel
+from pydantic import BaseModel, TypeAdapter
 from pydantic.fields import FieldInfo
-from pydantic_core import to_jsonable_python
 
 from crossfade.cli.main import VERBS, verb_parser
 from crossfade.extend import DATASETS, FRAME_MODELS, METHODS, TEACHERS, TEMPORAL_MODULES
@@ -133,8 +132,8 @@ def default(field: FieldInfo) -> str:
     if field.is_required():
         return "required"
     value = field.get_default(call_default_factory=True)
-    plain = value.model_dump(mode="json", exclude_defaults=True) if isinstance(value, BaseModel) else value
-    text = yaml.safe_dump([to_jsonable_python(plain)], default_flow_style=True, sort_keys=False, width=1000)
+    plain = TypeAdapter(Any).dump_python(value, mode="json", exclude_defaults=True)
+    text = yaml.safe_dump([plain], default_flow_style=True, sort_keys=False, width=1000)
     return f"`{text.strip()[1:-1]}`"
 
 

@@ -79,7 +79,7 @@ def test_the_parameters_of_the_manual_are_valid_with_the_recipe_that_distills():
         for page in ("params.md", "reference/recipe.md")
     )
     params = check_params(yaml.safe_dump(merged(whole, added), sort_keys=False))
-    assert [*params.recipe_names] == ["detail_stcl", "detail_source", "distilled"]
+    assert [*params.recipe_names] == ["adapted", "control", "distilled"]
 
 
 def test_the_thirty_runs_are_a_valid_experiment_for_the_belt(monkeypatch):
@@ -137,7 +137,7 @@ def test_the_demo_says_what_it_does_without_a_network_and_keeps_an_edited_experi
     assert "there is no connection\nThe demo runs without the default recipe" in capsys.readouterr().out
     assert [*read_params(file).recipe_names] == ["source_only", "stcl", "oracle"]
     demo.set_up(tmp_path, True)
-    assert "detail_stcl" in read_params(file).recipe_names
+    assert "adapted" in read_params(file).recipe_names
     file.write_text(file.read_text().replace("seeds: [0]", "seeds: [7]"))
     demo.set_up(tmp_path, True)
     assert [*read_params(file).seeds] == [7]
