@@ -17,7 +17,7 @@ from crossfade.data import visualization
 from crossfade.data.rest import rest_class
 from crossfade.evaluation.report.page import PictureRow, environment
 from crossfade.evaluation.report.tables import Cell, Column, Row, Table
-from crossfade.inference.predict import FOLDER_RATE
+from crossfade.inference.outputs.overlay import FOLDER_RATE
 from crossfade.inference.stream import Prediction, segment
 from crossfade.media.images import is_photo
 from crossfade.media.video.joined import JoinedPhotos

@@ -102,4 +102,7 @@ def with_regions(outlines: Outlines) -> Outlines:
 
 def _check(folder: Path, is_whole: bool) -> None:
     if not is_whole:
-        raise UserError(f"{folder} is damaged or missing: repeat crossfade adapt, which makes it again")
+        raise UserError(
+            f"{folder} is damaged or missing: repeat crossfade adapt, which makes it again and learns from any answers "
+            f"in {ANSWERS}"
+        )
