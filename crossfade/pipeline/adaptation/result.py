@@ -37,7 +37,7 @@ def is_result(folder: Path) -> bool:
 
 def replacing_result(out: Path) -> AbstractContextManager[Path]:
     """Yield the folder for a new result, which then replaces all of the earlier one in the locked folder `out`."""
-    models = [f"{MODELS}/{which}" for which in ("adapted", "source", "teacher", "previous", "distilled")]
+    models = [f"{MODELS}/{which}" for which in ("adapted", "source", "teacher", "previous", "distilled", "memory")]
     return replacing(out, [REPORT, *MODEL_FILES, *models, f"{WORK}/{HISTORY}", *OF_EARLIER_REVIEWS])
 
 
