@@ -5,6 +5,7 @@ is imported on first use, so that `import crossfade` takes milliseconds.
 """
 
 import os
+import sys
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
@@ -16,6 +17,10 @@ os.environ.setdefault("OMP_WAIT_POLICY", "passive")
 # Read when ONNX Runtime and OpenVINO are imported. By default, both send usage data to their makers.
 os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")
 os.environ.setdefault("OPENVINO_TELEMETRY_OPTOUT", "1")
+
+# A project's copies of these packages may be of an earlier release, and about to import what this one lacks.
+if _copies := [sys.modules[name] for name in ("stages", "tasks", "flows") if name in sys.modules]:
+    import_module("crossfade.core.migrations.projects").stop_outdated(_copies)
 
 _MODULES = {
     "load_model": "api",

@@ -9,7 +9,6 @@ from typing import Any, NoReturn, final
 
 from crossfade.cli import command
 from crossfade.core.errors import UserError, unknown_name
-from crossfade.core.migrations.keys import present_words
 
 
 @dataclass(frozen=True)
@@ -26,7 +25,7 @@ class Verb:
 
 VERBS = {
     "adapt": Verb("adapt a model to your own videos, which need no labels", "adapt drive.mp4 --out adapted"),
-    "review": Verb("judge or correct a model by labeling a few pixels", "review adapted"),
+    "review": Verb("correct a model by clicks, or choose which one a result holds", "review adapted"),
     "predict": Verb(
         "segment a video and write it with a color overlay", "predict drive.mp4 --model adapted --out overlay.mp4"
     ),
@@ -89,7 +88,7 @@ def _dispatch(words: Sequence[str]) -> int:
     name, *words = words
     if name not in VERBS:
         raise unknown_name("verb", name, VERBS)
-    parser, words = verb_parser(name), present_words(words)
+    parser = verb_parser(name)
     _check_options(parser, words)
     status: int = _module(name).main(parser.parse_intermixed_args(words))
     return status

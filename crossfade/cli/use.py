@@ -51,7 +51,8 @@ def use(name: str | None, given: Sequence[str], force: bool = False) -> None:
         UserError: this is not a project's folder, there is no such experiment or path, or params.yaml has been edited.
     """
     from crossfade.core.files import atomic_path
-    from crossfade.core.yaml_files import parse, read_text, write_sections
+    from crossfade.core.migrations.projects import check_project
+    from crossfade.core.yaml_files import parse, read_text
     from crossfade.pipeline.config.experiments import check_replaceable, experiment_names, experiment_text
     from crossfade.pipeline.config.paths import KEYS, location_keys, read_paths, with_path, write_paths
     from crossfade.pipeline.config.schema import FILE, check_params, data_set_fields
@@ -60,8 +61,7 @@ def use(name: str | None, given: Sequence[str], force: bool = False) -> None:
 
     if not Path("dvc.yaml").is_file():
         raise UserError("there is no dvc.yaml here: change to the project's folder, or create one: crossfade init DIR")
-    if name is None:
-        write_sections(FILE)
+    check_project(Path())
     text = read_text(FILE) if name is None else experiment_text(name)
     check_params(text)  # without paths.yaml, which this command may have to correct
     old = read_text(FILE) if FILE.exists() else None

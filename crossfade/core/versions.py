@@ -10,6 +10,8 @@ from typing import Any
 
 from pydantic import BaseModel
 
+from crossfade.core.migrations.retired import is_retired
+
 RENDERER = 6
 """The version of the frames, labels and exact optical flow of rendered data sets."""
 
@@ -104,19 +106,21 @@ def options_of(config: BaseModel) -> Options:
     return _options(config, config.model_dump(mode="json"))
 
 
-def up_to_date(recorded: Any, inputs: Any) -> bool:
+def up_to_date(recorded: Any, inputs: Any, place: str = "") -> bool:
     """Return whether the `recorded` inputs of a stored result equal the current `inputs`.
 
     An option that is missing from the record was added later, and is ignored as long as it has its default value.
-    One that only the record has was retired. Configurations must therefore be given as `Options`.
+    Configurations must therefore be given as `Options`. An option that only the record has must be a retired one.
+    `place` is the dotted path of `recorded` in its file.
     """
     if isinstance(inputs, Mapping):
         unset = inputs.unset if isinstance(inputs, Options) else frozenset()
-        return (
-            isinstance(recorded, Mapping)
-            and (recorded.keys() <= inputs.keys() or (isinstance(inputs, Options) and inputs.is_closed))
-            and all(up_to_date(recorded[k], inputs[k]) if k in recorded else k in unset for k in inputs)
-        )
+        if not isinstance(recorded, Mapping):
+            return False
+        is_closed = isinstance(inputs, Options) and inputs.is_closed
+        if not is_closed and not all(is_retired(recorded, key, place) for key in recorded.keys() - inputs.keys()):
+            return False
+        return all(up_to_date(recorded[k], inputs[k], f"{place}.{k}") if k in recorded else k in unset for k in inputs)
     if isinstance(inputs, list | tuple):
         same = isinstance(recorded, list | tuple) and len(recorded) == len(inputs)
         return same and all(map(up_to_date, recorded, inputs))

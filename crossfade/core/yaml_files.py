@@ -12,8 +12,6 @@ from ruamel.yaml.constructor import SafeConstructor
 
 from crossfade.core import text as text_files
 from crossfade.core.errors import UserError
-from crossfade.core.files import atomic_path
-from crossfade.core.migrations.keys import KEYS, LEFT_OUT, warn_once
 
 FILE = Path("params.yaml")
 
@@ -67,22 +65,3 @@ def read_text(path: Path) -> str:
         raise UserError(
             f"{path} is missing: change to the project's folder, or create a project with crossfade init DIR"
         ) from error
-
-
-def write_sections(path: Path) -> None:
-    """Migrate an old params.yaml in place: rename the section `motion` to `optical_flow`, which dvc.yaml refers to.
-
-    Sections that old files may lack are appended. Names within sections are not changed.
-    """
-    text = read_text(path)
-    content = parse(text)
-    if not isinstance(content, dict) or "motion" not in content:
-        return
-    text = re.sub(r"^([\"']?)motion\1(?=\s*:)", KEYS["motion"], text, flags=re.MULTILINE)
-    if "motion" in parse(text):
-        raise UserError(f"{path}: rename the section motion to {KEYS['motion']}, by which DVC finds it")
-    if left_out := {name: value for name, value in LEFT_OUT.items() if name not in content}:
-        text = f"{text.rstrip()}\n{yaml.safe_dump(left_out)}"
-    with atomic_path(path) as temporary:
-        temporary.write_text(text, encoding="utf-8")
-    warn_once(f"{path.name}: renamed the section motion to {KEYS['motion']}, the name by which DVC finds it")

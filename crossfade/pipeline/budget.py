@@ -3,16 +3,18 @@
 import logging
 from pathlib import Path
 
-from crossfade.core.yaml_files import FILE, parse, read_text
+from crossfade.core.yaml_files import FILE
+from crossfade.pipeline.config.students import STUDENTS, TUNED
+from crossfade.pipeline.workspace import Workspace
 
 _log = logging.getLogger(__name__)
 
 
 def warn_of_laptop_budget(root: Path) -> None:
-    """Warn if the project in `root` has `budget: laptop`. It reads the file, since no stage depends on that key."""
-    values = parse(read_text(root / FILE)) if (root / FILE).is_file() else None
-    if isinstance(values, dict) and values.get("budget") == "laptop":
-        _log.warning(
-            "%s was planned for a laptop, so a GPU too trains few steps on few frames: make the project with "
-            "crossfade init --budget gpu, or raise the values yourself and remove the line `budget: laptop`", FILE,
-        )  # fmt: skip
+    """Warn if the project in `root` has the network that is planned for a laptop; a stage may not declare it."""
+    for name, network in Workspace(root).written("networks").items():
+        if isinstance(network, dict) and network.get("preset") == STUDENTS[TUNED].network["preset"]:
+            _log.warning(
+                "the network '%s' of %s is a laptop's, so a GPU too trains a small encoder on few frames: for a GPU's "
+                "recipe, make the project with crossfade init --budget gpu", name, FILE,
+            )  # fmt: skip

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import atomic_path, expanded
-from crossfade.core.migrations.keys import warn_once
+from crossfade.core.migrations.projects import check_project
 from crossfade.core.yaml_files import FILE
 from crossfade.data.files import file_states
 from crossfade.pipeline.config.copies import originals
@@ -36,6 +36,7 @@ def check(workspace: Workspace) -> None:
     Raises:
         UserError: for the first mistake in params.yaml or paths.yaml.
     """
+    check_project(workspace.root)
     follow_project(tracking_uri())  # here, because a run in which nothing is trained may still register a model
     note = workspace.artifacts / ".checked"
     known = note.read_text(encoding="utf-8", errors="replace") if note.is_file() else ""
@@ -50,8 +51,7 @@ def check(workspace: Workspace) -> None:
     state = _state(workspace, names)
     # A file that changed before `state` was taken is noticed here; a later change invalidates `state`.
     update_versions(workspace)
-    warned = warn_once.cache_info().currsize  # warnings about deprecated names must be repeated
-    if params == read_params(workspace.root / FILE) and not warned and _is_cacheable(workspace, params, names):
+    if params == read_params(workspace.root / FILE) and _is_cacheable(workspace, params, names):
         with suppress(UserError), atomic_path(note) as temporary:  # a project that can only be read is checked, too
             temporary.write_text(state, encoding="utf-8")
 

@@ -22,7 +22,7 @@ from pydantic import BaseModel
 
 from crossfade.core.files import expanded, read_json, write_json
 from crossfade.core.versions import INDEX, PRESETS, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, VOTING, name_of
-from crossfade.core.yaml_files import parse, read_text, write_sections
+from crossfade.core.yaml_files import parse, read_text
 from crossfade.data.estimate_optical_flow import is_estimated
 from crossfade.data.files import files_version
 from crossfade.data.label_space import NAMELESS, OWN, LabelSpace, label_space_names, load_label_space
@@ -57,7 +57,6 @@ def update_versions(workspace: Workspace) -> bool:
         Whether a previously recorded version has changed. Adding a label mapping to a label space does not count.
     """
     _copy_hashes_from_original(workspace)
-    write_sections(workspace.root / PARAMS.name)
     params = read_params(workspace.root / PARAMS.name)
     add_missing(params.data_sets, workspace.root / PATHS.name)
     of_pairs = {

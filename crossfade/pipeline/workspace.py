@@ -148,8 +148,3 @@ class Workspace:
     def checkpoints(self, *parts: str) -> Path:
         """Return a folder of checkpoints; it is not a DVC output, so it survives an interrupted stage."""
         return self.artifacts.joinpath("checkpoints", *parts)
-
-
-def is_missing(folder: Path) -> bool:
-    """Tell whether a stage has yet to write its output."""
-    return not any(folder.rglob("*.json"))

@@ -1,19 +1,12 @@
-"""Renamed keys and options in files and on command lines. An old name keeps working, with a warning.
+"""The keys that earlier releases wrote into params.yaml and model.json, and their translation to the present ones."""
 
-The tables come first: keys of params.yaml and of models, options of methods, and commands. Code that reads such names
-passes them through the functions below.
-"""
-
+import copy
 import json
-import logging
-import os
-import shlex
-from argparse import ArgumentTypeError
-from collections.abc import Iterable, Mapping, Sequence
-from functools import cache
+from collections.abc import Iterable, Mapping
 from typing import Any, TypeVar
 
-from crossfade.core.errors import UserError, error_context
+from crossfade.core.errors import UserError
+from crossfade.core.migrations.retired import RETIRED
 
 KEYS = {
     "colour_transfer": "color_transfer",
@@ -86,25 +79,13 @@ CONSTANTS = {
 }
 """Removed options of methods, with the only value that is still accepted for each."""
 
-LEFT_OUT = {"seeds": [0], "adaptation": {}}
-"""Defaults for the sections that an old params.yaml, recognized by its key `motion`, may lack."""
-
 MODEL_PARTS = {"network": "frame"}
 """Renamed keys in the entry `model` of model.json."""
 
 WEIGHTS = {"temporal.motion.": "temporal.optical_flow."}
 """Renamed prefixes of state dict keys."""
 
-COMMAND_OPTIONS = {"--motion": "--optical-flow", "--optical_flow": "--optical-flow"}
-"""Renamed command-line options."""
-
-STAGES = {"motion": "optical_flow"}
-"""Renamed stages of dvc.yaml."""
-
-SRUN = {"-A": "account", "-c": "cpus-per-task", "-p": "partition", "-q": "qos", "-t": "time"}
-"""Short options of srun, which `--launch` may have, and the long ones that `--on slurm:` takes."""
-
-NAMED = ("pairs", "data_sets", "optical_flow", "networks", "recipes", "continued")
+NAMED = ("pairs", "data_sets", "optical_flow", "networks", "recipes", "continued", "teachers", "label_spaces")
 """Sections of params.yaml whose own keys are names that the user has chosen."""
 
 KINDS = (
@@ -113,44 +94,29 @@ KINDS = (
     *("none", "fusion", "tmanet", "dtern", "davss"),
     *("supervised", "adabn", "self_training", "stcl", "tps", "advent", "da_vsn", "pixmatch", "mic", "quadmix", "etc"),
 )
-"""The built-in kinds and methods whose options are translated; those of a user's own classes are left alone."""
+"""The kinds and methods that had keys of `KEYS` or `OPTIONS`; those of a user's own classes are left alone."""
+
+BUILT_IN = (
+    *KINDS,
+    *("synthia_rand", "gta5", "folder", "frozen_vit", "detailed_vit", "own", "residual", "foundation", "model"),
+    *("mean_teacher", "frozen_head", "temporal_only", "memory"),
+)
+"""The kinds and methods to which `RETIRED` applies."""
 
 Weight = TypeVar("Weight")
-
-_log = logging.getLogger(__name__)
-
-
-def present_params(content: Mapping[str, Any]) -> dict[str, Any]:
-    """Translate the content of a params.yaml to the current names, with one warning that lists the old ones.
-
-    Raises:
-        UserError: a key is present under both names, or a removed option has a value that is no longer supported.
-    """
-    changes: dict[str, str] = {}
-    with error_context("params.yaml"):
-        result: dict[str, Any] = _present(content, "", changes, NAMED)
-    if "motion" in content:
-        result = LEFT_OUT | result
-    if result.pop("published", None):
-        changes["published"] = "the results that a pair names come with crossfade"
-    _warn("params.yaml", changes)
-    return result
-
-
-def present_options(options: Mapping[str, Any]) -> dict[str, Any]:
-    """Translate a method's options to the current names; warnings and errors are those of `present_params`."""
-    changes: dict[str, str] = {}
-    result = _present_method(options, "", changes)
-    _warn(f"method {options.get('name')}", changes)
-    return result
 
 
 def upgraded_description(raw: Mapping[str, Any]) -> dict[str, Any]:
     """Translate the content of a model.json to the current keys."""
     description = {KEYS.get(key, key): value for key, value in raw.items()}
     if isinstance(description.get("model"), Mapping):
-        parts = {MODEL_PARTS.get(key, key): value for key, value in description["model"].items()}
-        description["model"] = _present(parts, "model.", {})
+        parts = renamed({MODEL_PARTS.get(key, key): value for key, value in description["model"].items()}, "model.")
+        for part, section in (("frame", "networks.*"), ("temporal", "networks.*.temporal")):
+            if part in parts:
+                parts[part] = without_retired(parts[part], section, f"model.{part}.")
+        if isinstance(frame := parts.get("frame"), dict) and "inner" in frame:
+            frame["inner"] = without_retired(frame["inner"], "networks.*", "model.frame.inner.")
+        description["model"] = parts
     return description
 
 
@@ -165,103 +131,66 @@ def upgraded_weights(weights: Mapping[str, Weight]) -> dict[str, Weight]:
     return result
 
 
-def present_words(words: Sequence[str]) -> list[str]:
-    """Translate a command line's options to the current names; raises UserError if one is given under both names."""
-    end = words.index("--") if "--" in words else len(words)
-    given = [word.partition("=") for word in words[:end]]
-    changes = {name: COMMAND_OPTIONS[name] for name, _, _ in given if name in COMMAND_OPTIONS}
-    for earlier, present in changes.items():
-        if any(name == present for name, _, _ in given):
-            raise UserError(f"{earlier} has been renamed to {present}, and both are given: leave out {earlier}")
-    _warn("options", changes)
-    return [*(changes.get(name, name) + equals + value for name, equals, value in given), *words[end:]]
+def without_retired(options: Any, section: str, place: str = "") -> Any:
+    """Return a copy of stored options without those of `RETIRED`; anything but a mapping is returned as it is.
 
-
-@cache
-def warn_once(line: str) -> None:
-    """Log a warning once per process; under DVC, only the first stage, `versions`, logs it."""
-    if os.environ.get("DVC_STAGE", "versions") == "versions":
-        _log.warning(line)
-
-
-def present_target(target: str) -> str:
-    """Translate a DVC target such as `motion@street_plain` to the current stage name; used as an argparse type."""
-    stage, at, entry = target.partition("@")
-    if stage in STAGES:
-        warn_once(f"the stage {stage} has been renamed to {STAGES[stage]}")
-    return STAGES.get(stage, stage) + at + entry
-
-
-def present_launch(command: str) -> str:
-    """Translate the srun command of the old option `--launch` to a value for `--on`; used as an argparse type.
-
-    >>> present_launch("srun --gpus={gpus} -p gpu --time=4:00:00")
-    'slurm:partition=gpu,time=4:00:00'
+    Args:
+        section: how the keys of these options begin in `RETIRED`, such as "method" or "teachers.*".
+        place: what an error writes before the option.
 
     Raises:
-        ArgumentTypeError: it is another command than Slurm's, or an option of it has no value.
+        UserError: a retired option has another value than the one that remains.
     """
-    program, *words = shlex.split(command) or [""]
-    parts = [part for word in words for part in word.split("=", 1)]
-    names, values = parts[::2], parts[1::2]
-    if program != "srun" or len(names) != len(values) or not all(name.startswith("-") for name in names):
-        raise ArgumentTypeError(
-            f"'{command}' is not a supported srun command: use --on slurm:partition=NAME to run each stage as a Slurm "
-            "job, or --on ray:ADDRESS for a Ray cluster"
-        )
-    given = zip(names, values, strict=True)  # without the number of GPUs, which every stage has in dvc.yaml
-    options = [f"{SRUN.get(name, name.lstrip('-'))}={value}" for name, value in given if "{gpus}" not in value]
-    present = f"slurm:{','.join(options)}" if options else "slurm"
-    warn_once(f"--launch is deprecated but still works: use --on {present}")
-    return present
+    if not isinstance(options, Mapping):
+        return options
+    result, kind = copy.deepcopy(dict(options)), options.get("name" if section == "method" else "kind")
+    if kind is None or kind in BUILT_IN:
+        starts = f"{section}.", f"{section.replace('*', f'<{kind}>')}."
+        for option, value in RETIRED.items():
+            for start in starts:
+                if option.startswith(start):
+                    _drop(result, option.removeprefix(start), value, place)
+    return result
 
 
-def _warn(subject: str, changes: Mapping[str, str]) -> None:
-    """Log one warning that lists the old names and their replacements, if there are any."""
-    if changes:
-        listed = ", ".join(f"{earlier} → {present}" for earlier, present in changes.items())
-        warn_once(f"{subject}: these deprecated names still work, but have been replaced: {listed}")
-
-
-def _present(value: Any, place: str, changes: dict[str, str], named: Iterable[str] = ()) -> Any:
+def renamed(value: Any, place: str = "", named: Iterable[str] = ()) -> Any:
     """Translate the keys, values and method options in nested mappings and lists to the current names.
 
     Args:
         place: the dotted path of `value`, for errors.
-        changes: receives each old name that was found, with its replacement.
         named: keys of `value` whose own keys are names chosen by the user.
+
+    Raises:
+        UserError: a key is present under both names, or a removed option has a value that is not supported.
     """
     if isinstance(value, list):
-        return [_present(entry, place, changes) for entry in value]
+        return [renamed(entry, place) for entry in value]
     if not isinstance(value, Mapping):
         return value
-    if value.get("kind", KINDS[0]) not in KINDS:
-        return dict(value)
+    if not named and value.get("kind", KINDS[0]) not in KINDS:
+        return copy.deepcopy(value)
     result: dict[str, Any] = {}
     for key, entry in value.items():
         present: Any = KEYS.get(key, key)
         where = f"{place}{present}."
-        if present != key:
-            if present in value:
-                raise UserError(f"{place}{key} has been renamed to {present}, and both are given: remove {place}{key}")
-            changes[key] = present
+        if present != key and present in value:
+            raise UserError(f"{place}{key} has been renamed to {present}, and both are given: remove {place}{key}")
         if isinstance(entry, str) and (present, entry) in VALUES:
             result[present] = VALUES[present, entry]
-            changes[f"{present}: {entry}"] = result[present]
         elif present in named and isinstance(entry, Mapping):
-            result[present] = {name: _present(each, f"{where}{name}.", changes) for name, each in entry.items()}
+            result[present] = {name: renamed(each, f"{where}{name}.") for name, each in entry.items()}
         elif present == "method" and isinstance(entry, Mapping):
-            result[present] = _present_method(entry, where, changes)
+            result[present] = _renamed_method(entry, where)
         else:
-            result[present] = _present(entry, where, changes)
+            result[present] = renamed(entry, where)
     return result
 
 
-def _present_method(given: Mapping[str, Any], place: str, changes: dict[str, str]) -> dict[str, Any]:
-    """Translate a method's options: apply `OPTIONS` and drop `CONSTANTS`. The arguments are those of `_present`."""
+def _renamed_method(given: Mapping[str, Any], place: str) -> dict[str, Any]:
+    """Translate a method's options: apply `OPTIONS` and drop `CONSTANTS`."""
     if given.get("name") not in KINDS:
-        return dict(given)
-    options: dict[str, Any] = _present(given, place, changes)
+        return copy.deepcopy(dict(given))
+    options: dict[str, Any] = renamed(given, place)
     new: dict[str, Any] = {}
     for option, value, present in OPTIONS:
         holder, key = _holder(options, option)
@@ -273,28 +202,27 @@ def _present_method(given: Mapping[str, Any], place: str, changes: dict[str, str
             )
         found = holder.pop(key)
         same = {name: found if known is ... else known for name, known in present.items()}
-        changes[f"{option}: {_yaml(found)}"] = ", ".join(f"{n}: {_yaml(v)}" for n, v in same.items()) or "now built in"
         if not same.keys() & new.keys():
             new |= same
     for option, value in CONSTANTS.items():
-        holder, key = _holder(options, option)
-        if key in holder:
-            if holder.pop(key) != value:
-                raise UserError(f"{place}{option} is no longer an option, and is always {_yaml(value)}: remove it")
-            changes[f"{option}: {_yaml(value)}"] = "now built in"
+        _drop(options, option, value, place)
     for option, value in new.items():
         section, _, key = option.rpartition(".")
         (options.setdefault(section, {}) if section else options)[key] = value
     return options
 
 
+def _drop(options: dict[str, Any], option: str, value: object, place: str) -> None:
+    """Remove a dotted option, which must have this value, unless that is `...`."""
+    holder, key = _holder(options, option)
+    if key in holder and holder.pop(key) != value and value is not ...:
+        written = value if isinstance(value, str) else json.dumps(value)
+        raise UserError(f"{place}{option} is no longer an option, and is always {written}: remove it")
+
+
 def _holder(options: dict[str, Any], option: str) -> tuple[dict[str, Any], str]:
     """Return the mapping that would hold a dotted option such as `teacher.decay`, and the option's key in it."""
-    section, _, key = option.rpartition(".")
-    holder = options.get(section) if section else options
-    return (holder if isinstance(holder, dict) else {}), key
-
-
-def _yaml(value: Any) -> str:
-    """Format a value as it is written in params.yaml."""
-    return value if isinstance(value, str) else json.dumps(value, default=str)
+    *sections, key = option.split(".")
+    for section in sections:
+        options = inner if isinstance(inner := options.get(section), dict) else {}
+    return options, key

@@ -8,12 +8,9 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from crossfade.core.errors import UserError, unknown_key
 from crossfade.core.files import atomic_path
-from crossfade.core.migrations.keys import warn_once
-from crossfade.core.yaml_files import parse, read_text
+from crossfade.core.yaml_files import dump, parse, read_text
 from crossfade.pipeline.config.copies import originals
 
 FILE = Path("paths.yaml")
@@ -66,7 +63,7 @@ def write_paths(paths: Mapping[str, Mapping[str, Any]], path: Path = FILE) -> No
     entries = {name: dict(entry) for name, entry in paths.items()}
     if path.exists() and read_paths(path) == entries:
         return
-    lines = yaml.safe_dump(entries, sort_keys=False, allow_unicode=True, width=1 << 20) if entries else ""
+    lines = dump(entries, sort_keys=False, allow_unicode=True, width=1 << 20) if entries else ""
     with atomic_path(path) as temporary:
         temporary.write_text(_HEADER + lines, encoding="utf-8")
 
@@ -90,10 +87,8 @@ def location_keys(fields: Iterable[str]) -> list[str]:
 def with_path(name: str, section: Mapping[str, Any], fields: Iterable[str], paths: Paths) -> dict[str, Any]:
     """Merge a data set's entry of paths.yaml into its section of params.yaml; `fields` are the keys of its kind.
 
-    An old params.yaml may hold the location itself, which is used as long as paths.yaml has no entry.
-
     Raises:
-        UserError: the entry has a key that this kind of data set does not have.
+        UserError: the entry has a key that this kind of data set does not have, or the section has a location.
     """
     known = location_keys(fields)
     entry = paths.get(name) or {}
@@ -102,14 +97,9 @@ def with_path(name: str, section: Mapping[str, Any], fields: Iterable[str], path
             allowed = f"it has {', '.join(known)}" if known else "it is generated and needs no paths"
             kind = section.get("kind")
             raise UserError(f"paths.yaml: {name}.{key}: a data set of kind '{kind}' has no {key}; {allowed}")
-    here = {key: value for key, value in section.items() if key in known}
-    if here and name in paths:  # without an entry, a command is about to write paths.yaml
-        place = f"params.yaml: data_sets.{name}.{next(iter(here))}"
-        warn_once(
-            f"{place} is ignored, because paths.yaml says where the data are: remove it"
-            if entry
-            else f"{place} still works, but belongs in paths.yaml: run crossfade use {name}=PATH, and remove it here"
+    for key in section.keys() & {*known}:
+        raise UserError(
+            f"params.yaml: data_sets.{name}.{key} belongs in paths.yaml: run `crossfade update`, which moves it there"
         )
-    rest = {key: value for key, value in section.items() if key not in known}
     default: dict[str, Any] = {known[0]: f"data/{name}"} if known else {}
-    return {**rest, **default, **(entry or here)}
+    return {**section, **default, **entry}

@@ -1,24 +1,31 @@
-"""Create a project (the folder in which experiments run), and update its copies of crossfade's pipeline files."""
+"""Create a project (the folder in which experiments run), and bring one of an earlier release up to date."""
 
 import shutil
 import subprocess
 import tomllib
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
-from crossfade.core.errors import UserError
-from crossfade.core.files import atomic_path, read_json, sha256, write_json
+from crossfade.core.errors import UserError, error_context
+from crossfade.core.files import atomic_path, sha256
+from crossfade.core.migrations.lock import carry_lock
+from crossfade.core.migrations.params import is_of_old_release, upgraded_params, without_places
+from crossfade.core.migrations.projects import has_outdated_files, recorded_files, write_record
+from crossfade.core.migrations.rewrite import rewritten, with_quoted_names
+from crossfade.core.yaml_files import FILE, parse, read_text
+from crossfade.pipeline.config import paths
 from crossfade.pipeline.config.experiments import DEFAULT, experiment_text
+from crossfade.pipeline.placeholders import note_training
+from crossfade.pipeline.workspace import Workspace
 
 PACKAGED = Path(__file__).parents[2] / "project"
 """The template of a project in an installed wheel; setup.py puts it there."""
 CHECKOUT = Path(__file__).parents[3]
 """The root of a source checkout, which serves as the template instead."""
-RECORD = Path(".crossfade.json")
-"""The file in a project that holds the hashes of its files as crossfade wrote them."""
-RELEASED = Path(__file__).parent / "released_project.json"
-"""The hashes of the files of release 0.1.0, whose projects have no `RECORD`."""
+OLD_PARAMS = "params.yaml.old"
+"""Keeps the comments of a params.yaml that could not be rewritten with all of them."""
 
 
 @dataclass(frozen=True)
@@ -62,21 +69,52 @@ def create_project(folder: Path, experiment: str = DEFAULT, text: str | None = N
 
 
 def update_project(folder: Path) -> Update:
-    """Update a project's pipeline files to the installed version, except those that the user has changed.
+    """Update a project's params.yaml and dvc.lock, and those of its pipeline files that the user has not changed.
+
+    The source checkout, whose files git updates, and a folder without dvc.yaml get no files. An interrupted call can be
+    repeated.
 
     Raises:
-        UserError: the folder is not a project, or is crossfade's source checkout.
+        UserError: the folder is not a project, or params.yaml has a value that this release cannot follow.
     """
-    if not (folder / "dvc.yaml").is_file():
+    if not (folder / FILE).is_file():
         raise UserError(
-            f"there is no dvc.yaml in {folder.resolve()}: change to the project's folder, or create one: crossfade "
+            f"there is no {FILE} in {folder.resolve()}: change to the project's folder, or create one: crossfade "
             "init DIR"
         )
-    if folder.resolve() == CHECKOUT:
-        raise UserError(f"{CHECKOUT} is the source checkout of crossfade: update it with git pull")
-    before = read_json(folder / RECORD if (folder / RECORD).is_file() else RELEASED)
+    update = Update(_update_params(folder))
+    if (folder / "dvc.yaml").is_file() and folder.resolve() != CHECKOUT:
+        _update_files(folder, update)
+    return update
+
+
+def _update_params(folder: Path) -> list[str]:
+    """Rewrite params.yaml, after the files that need to know its old values; returns the names of what is written."""
+    text = read_text(folder / FILE)
+    if not isinstance(old := parse(text), dict):
+        raise UserError(f"{FILE} has no sections: restore it, or replace it with one of a new project")
+    is_old = has_outdated_files(folder) or is_of_old_release(old)
+    quoted = with_quoted_names(text) if is_old else text
+    with error_context(str(FILE)):
+        new, places = without_places(upgraded_params(parse(quoted), is_old))
+    written = ["dvc.lock"] if carry_lock(folder, old, new, partial(note_training, Workspace(folder))) else []
+    if places:
+        known = paths.read_paths(folder / paths.FILE)
+        paths.write_paths(known | {name: known.get(name) or each for name, each in places.items()}, folder / paths.FILE)
+        written.append(paths.FILE.name)
+    if new == old:
+        return written
+    edited, has_comments = rewritten(quoted, new)
+    texts = ({} if has_comments else {OLD_PARAMS: text}) | {FILE.name: edited}
+    for name, content in texts.items():
+        with atomic_path(folder / name) as temporary:
+            temporary.write_text(content, encoding="utf-8")
+    return [*texts, *written]
+
+
+def _update_files(folder: Path, update: Update) -> None:
+    before = recorded_files(folder)
     sources = {name.as_posix(): source for name, source in _project_files()}
-    update = Update()
     for name in sorted(before.keys() | sources.keys()):
         path, source = folder / name, sources.get(name)
         present = sha256(path) if path.is_file() else None
@@ -95,7 +133,6 @@ def update_project(folder: Path) -> Update:
             _copy(source, path)
         update.written.append(name)
     _record(folder)
-    return update
 
 
 def _copy(source: Path, path: Path) -> None:
@@ -105,7 +142,7 @@ def _copy(source: Path, path: Path) -> None:
 
 def _record(folder: Path) -> None:
     """Record the hashes of the installed version's files, by which a later update detects the user's changes."""
-    write_json(folder / RECORD, {name.as_posix(): sha256(source) for name, source in _project_files()})
+    write_record(folder, {name.as_posix(): sha256(source) for name, source in _project_files()})
 
 
 def _project_files() -> Iterator[tuple[Path, Path]]:

@@ -22,7 +22,8 @@ from pydantic import (
 )
 
 from crossfade.core.errors import UserError, error_context, unknown_key, unknown_name
-from crossfade.core.migrations.keys import present_params
+from crossfade.core.migrations.params import is_outdated
+from crossfade.core.migrations.projects import check_project
 from crossfade.core.validation import validated
 from crossfade.core.yaml_files import FILE as FILE
 from crossfade.core.yaml_files import parse, read_text
@@ -109,15 +110,17 @@ class Pair(_Section):
     """A domain pair: a labeled source, an unlabeled target, and the label space they share.
 
     Attributes:
-        source, target: keys of `data_sets`. `source: none`: there is no source data, and every network starts from a
-            model (`start`), or learns from a teacher alone.
-        label_space: one of `label_space_names()`, an entry of `label_spaces`, or a file that lists classes.
+        source: the labeled data, a key of `data_sets`. With `none` there is no source data, and every network starts
+            from a model (`start`), or learns from a teacher alone.
+        target: the data to adapt to, a key of `data_sets`.
+        label_space: a name that `crossfade labels` lists, an entry of `label_spaces`, or a file that lists classes.
         size: the input size [H, W] in pixels, to which frames are resized.
         source_split: the split of the source that is trained on.
         adapt_on: the splits of the target that methods see, without labels.
         evaluate_on: the split of the target that is scored.
         evaluation: the evaluation protocol, for publications that deviate from the default.
-        published: one of `published_names()`; the comparison shows these results beside the measured ones.
+        published: the name of published results that come with crossfade; the comparison shows them beside
+            the measured ones.
         flip: false turns off every horizontal flip of trainings and teachers, for classes that a mirror would exchange;
             null: they are off if the name of a class has a side, such as "left line".
     """
@@ -208,11 +211,9 @@ class Network(FrameModelConfig):
         temporal: the temporal module.
         pretraining: its own `method` and `training`, in place of the section `pretraining`; or `{name: frozen_head}`,
             to train the head of a `frozen_vit` on cached features of the source.
-        optional: if its encoder cannot be downloaded, its recipes are left out of the comparison, with a warning.
     """
 
     start: str | None = None
-    optional: bool = False
     pretraining: FrozenHeadConfig | OwnPretraining | None = None
     temporal: TemporalModuleConfig = TemporalModuleConfig()
 
@@ -316,7 +317,11 @@ class Params(_Section):
 
     Attributes:
         seeds: the random seeds; every recipe is trained once with each seed.
-        pairs, data_sets, optical_flow, networks, recipes: the entries of these sections, by name.
+        pairs: the domain pairs, by name; every recipe is trained on each of them.
+        data_sets: the data sets, by names that pairs refer to; paths.yaml says where their files are.
+        optical_flow: how the optical flow of each data set is estimated, by the data set's name.
+        networks: the networks that are pretrained on the source, by names that recipes refer to.
+        recipes: the rows of the comparison, by name; each is a network and a method.
         pretraining: the supervised training of all networks on the source.
         adaptation: the training hyperparameters of all recipes, unless they override them.
         continued: recipes that start from another one's model, by name.
@@ -324,7 +329,6 @@ class Params(_Section):
             in the project's folder or among installed packages.
         label_spaces: user-defined class lists, by names that pairs refer to.
         teachers: models that write pseudo-labels of the target before a training, by names that recipes refer to.
-        budget: what `crossfade init` has planned for. It changes no result; `laptop` gives a warning on a GPU.
     """
 
     seeds: list[Annotated[int, Field(ge=0, strict=True)]] = Field(min_length=1)
@@ -339,7 +343,6 @@ class Params(_Section):
     extensions: list[str] = Field(default_factory=list)
     label_spaces: dict[str, ClassList] = Field(default_factory=dict)
     teachers: dict[str, AnyTeacher] = Field(default_factory=dict)
-    budget: Literal["laptop", "gpu"] | None = Field(default=None, repr=False, exclude=True)
 
     @field_validator("seeds")
     @classmethod
@@ -413,6 +416,7 @@ def read_params(path: Path = FILE, only: Iterable[str] | None = None) -> Params:
     on. Reading another section then raises AttributeError, and another entry KeyError. `continued` is empty unless it
     is listed.
     """
+    check_project(path.parent)
     params = check_params(read_text(path), read_paths(path.with_name(PATHS.name)), path.parent)
     if only is None:
         return params
@@ -428,12 +432,19 @@ def check_params(text: str, paths: Paths | None = None, root: Path = Path()) -> 
     raw = parse(text)
     if not isinstance(raw, dict):
         raise UserError(f"{FILE} has no sections: it needs {', '.join(Params.model_fields)}")
+    try:
+        return _checked(raw, paths or {}, root)
+    except UserError as error:
+        if is_outdated(parse(text)):
+            raise UserError(f"{FILE} has keys of an earlier release: run `crossfade update`") from error
+        raise
+
+
+def _checked(raw: dict[str, Any], paths: Paths, root: Path) -> Params:
     with error_context(str(FILE)):
         raw = with_presets(raw)
-    raw = present_params(raw)
-    with error_context(str(FILE)):
         import_extensions(raw, root)
-    _add_paths(raw, paths or {})
+    _add_paths(raw, paths)
     raw |= {name: with_originals(raw[name], root) for name in ("data_sets", "optical_flow", "networks") if name in raw}
     for recipe in _entries(raw, "continued").values():
         if isinstance(recipe.get("network"), dict):

@@ -18,9 +18,9 @@ data_sets:
   camvid:
     kind: camvid
     parts:             # [sequence, first frame, last frame]
-      train: [[0016E5, 7959, 8007]]    # 25 consecutive frames
-      val: [[0016E5, 8009, 8059]]      # the next 26
-      drive: [[0016E5, 0, 5340]]       # other streets of that drive, one frame a second
+      train: [["0016E5", 7959, 8007]]    # 25 consecutive frames
+      val: [["0016E5", 8009, 8059]]      # the next 26
+      drive: [["0016E5", 0, 5340]]       # other streets of that drive, one frame a second
       dusk: [[0001TP, 0, 8520]]
 
 optical_flow:
@@ -31,7 +31,7 @@ networks:
   street: {start: street-lite0}
 
 teachers:
-  dinov2: {preset: dinov2, frames: 25}
+  dinov2: {preset: dinov2, street_head: true, frames: 25}
 
 pretraining:           # none: the model is trained already, and its 19 classes are merged into CamVid's
   method: {name: supervised, domain: source}

@@ -18,9 +18,9 @@ data_sets:
   camvid:
     kind: camvid
     parts:             # [sequence, first frame, last frame]; one frame a second
-      train: [[0016E5, 0, 4830]]
-      tune: [[0016E5, 4860, 5340]]                         # settings are chosen on `tune` and `tune_dusk`
-      val: [[0016E5, 5370, 7920], [0016E5, 8190, 8640]]    # the second half of the drive
+      train: [["0016E5", 0, 4830]]
+      tune: [["0016E5", 4860, 5340]]                         # settings are chosen on `tune` and `tune_dusk`
+      val: [["0016E5", 5370, 7920], ["0016E5", 8190, 8640]]    # the second half of the drive
       tune_dusk: [[0001TP, 0, 7590]]
       dusk: [[0001TP, 7620, 8520]]
 
@@ -33,8 +33,8 @@ networks:
   dinov2_small: {start: street-dinov2}
 
 teachers:
-  dinov2: {preset: dinov2, propagate: 0}
-  every_frame: {preset: dinov2, propagate: 0, frames: 85}
+  dinov2: {preset: dinov2, street_head: true, propagate: 0}
+  every_frame: {preset: dinov2, street_head: true, propagate: 0, frames: 85}
 
 pretraining:           # none: the model is trained already, and its 19 classes are merged into CamVid's
   method: {name: supervised, domain: source}

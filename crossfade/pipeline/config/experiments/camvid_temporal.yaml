@@ -20,8 +20,8 @@ data_sets:
   camvid:
     kind: camvid
     parts:             # [sequence, first frame, last frame]
-      train: [[0016E5, 0, 480]]        # no recipe reads it
-      val: [[0016E5, 7959, 8059]]      # 51 consecutive frames
+      train: [["0016E5", 0, 480]]        # no recipe reads it
+      val: [["0016E5", 7959, 8059]]      # 51 consecutive frames
 
 optical_flow:
   town_clips: {estimator: exact, spans: [1]}   # ground truth from the renderer

@@ -27,6 +27,7 @@ networks:
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
     preset: dinov2     # a head on a frozen DINOv2, which is trained on the source and adapts to the target
+    street_head: true  # it starts from the head that has learned rendered streets, like the source
     frames: 100        # number of target frames to pseudo-label
   street_dinov2:       # a trained model that stays as it is, ensembled with the source model by `start_weight`
     kind: model

@@ -47,6 +47,7 @@ networks:
 teachers:              # they write pseudo-labels for the target before a recipe is trained
   dinov2:
     preset: dinov2_names
+    street_head: true  # it starts from the head that has learned rendered streets, like the source
     propagate: 0
     vote:
       candidates: [teacher, refined_teacher, recolored]
