@@ -245,7 +245,7 @@ def test_the_whole_graph(clone, request):
     assert changed(clone) == readers | {"compare@street"}
 
     # A teacher has stages and a run of its own, between the pretraining and its student.
-    edited["teachers"] = {"vit": TEACHER | {"towns": 0}}
+    edited["teachers"] = {"vit": TEACHER}
     edited["recipes"]["stcl"]["method"]["teacher"] = {"kind": "pseudo_labels", "name": "vit"}
     write(clone, edited)
     taught = {"teach@street-vit-0", "candidates@street-vit-tiny-0", "label@street-vit-tiny-0", "adapt@street-stcl-0"}
@@ -254,7 +254,7 @@ def test_the_whole_graph(clone, request):
     assert changed(clone).isdisjoint(taught)
 
     # Another vote fits no teacher again.
-    edited["teachers"]["vit"]["vote"] = {"sharpness": 1.0}
+    edited["teachers"]["vit"]["vote"] = {"dispute": 0.5}
     write(clone, edited)
     fitted = (file := clone / "artifacts/pretrained/street/seed-0/vit.teacher/run.json").read_text()
     assert ran(python("dvc", "repro", "--single-item", "teach@street-vit-0")) == {"teach@street-vit-0"}

@@ -123,7 +123,7 @@ def data_set_version(workspace: Workspace, name: str, config: BaseModel) -> str:
 
 def teacher_version(config: TeacherOptions, workspace: Workspace) -> str:
     """Return a teacher's version, which covers the training code and the files that its options name."""
-    version = f"{TRAINED_BY} {teacher_code(config, workspace.user_files)}"
+    version = f"{TRAINED_BY} {teacher_code(config, workspace.root)}"
     if config.source_model is None:
         return version
     return f"{version} {read_description(model_path(config.source_model, workspace.root))['weights']['sha256']}"

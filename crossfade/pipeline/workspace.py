@@ -11,8 +11,6 @@ from crossfade.core.yaml_files import FILE, parse, read_text
 SOURCE, TARGET = "source", "target"
 LEFT_OUT = "left_out.json"
 """The file that holds the reason in the folder of a model that could not be trained."""
-STAND_IN = "stand_in.json"
-"""The file that marks the folder of a teacher in place of one that could not be downloaded."""
 
 
 @dataclass(frozen=True)
@@ -34,29 +32,15 @@ class Workspace:
         return self.root / "artifacts"
 
     @property
-    def user_files(self) -> Path:
-        """Return the folder that paths in a teacher's own options start from."""
-        return self.root
-
-    @property
     def shards(self) -> Path | None:
         """Return the folder of resized copies of the frames, which CROSSFADE_SHARDS names; None if it is unset."""
         folder = os.environ.get("CROSSFADE_SHARDS")
         return None if folder is None else Path(folder)
 
-    def experiment(self, pair: str) -> str:
-        """Return the name of a pair's experiment in MLflow."""
-        return pair
-
     @property
     def versions(self) -> Path:
         """Return the JSON file with hashes of what results depend on besides params.yaml."""
         return self.artifacts / "versions.json"
-
-    @property
-    def preview(self) -> Path:
-        """Return the path of the preview video, a rendered clip segmented by the shipped model street-lite0."""
-        return self.artifacts / "preview.mp4"
 
     def written(self, section: str) -> dict[str, Any]:
         """Return any entries of a section of params.yaml by name, as written, for a stage that does not declare it."""

@@ -6,10 +6,8 @@ import sys
 import pytest
 
 from crossfade.cli import labels as labels_verb
-from crossfade.cli import predict as predict_verb
 from crossfade.cli import use as use_verb
 from crossfade.cli.main import VERBS, main
-from crossfade.core.migrations.keys import warn_once
 
 
 def error(capsys, *words):
@@ -87,16 +85,6 @@ def test_options_may_stand_between_arguments(monkeypatch):
     monkeypatch.setattr(use_verb, "main", lambda options: given.append(options) or 0)
     assert main(["use", "street_camvid", "--force", "camvid=PATH"]) == 0
     assert (given[0].name, given[0].paths, given[0].force) == ("street_camvid", ["camvid=PATH"], True)
-
-
-@pytest.mark.parametrize("former", ["--motion", "--optical_flow"])
-def test_earlier_options_work(former, monkeypatch, caplog):
-    given = []
-    warn_once.cache_clear()
-    monkeypatch.setattr(predict_verb, "main", lambda options: given.append(options) or 0)
-    assert main(["predict", "a.mp4", "--model", "m", "--out", "o.mp4", f"{former}=dis"]) == 0
-    assert given[0].optical_flow == "dis"
-    assert f"{former} → --optical-flow" in caplog.text
 
 
 def test_ctrl_c_ends_with_130(monkeypatch, capsys):

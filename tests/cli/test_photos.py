@@ -65,7 +65,7 @@ def test_evaluate_does_not_speak_of_video(capsys):
 
 
 def test_a_project_counts_images_and_has_one_warning_of_their_shapes(monkeypatch, capsys):
-    data = {"kind": "folder", "root": "photos", "sequences": False, "splits": {"train": 0.5, "val": 0.5}}
+    data = {"kind": "folder", "sequences": False, "splits": {"train": 0.5, "val": 0.5}}
     params = {
         "seeds": [0],
         "pairs": {"own": {"source": "none", "target": "walls", "label_space": "camvid11", "size": [48, 64]}},
@@ -77,6 +77,7 @@ def test_a_project_counts_images_and_has_one_warning_of_their_shapes(monkeypatch
         "recipes": {},
     }
     write("params.yaml", yaml.safe_dump(params))
+    write("paths.yaml", "walls: {root: photos}")
     prepare_pair(Workspace(), read_params(), "own", 1)
     monkeypatch.setattr(sys, "argv", ["optical_flow", "--data-set", "walls"])
     optical_flow()

@@ -8,7 +8,6 @@ import yaml
 from helpers.toy_towns import TOWNS
 
 from crossfade.core.errors import UserError
-from crossfade.core.migrations.keys import warn_once
 from crossfade.pipeline import versions
 from crossfade.pipeline.config_check import check
 from crossfade.pipeline.workspace import Workspace
@@ -27,7 +26,6 @@ PARAMS = TOWNS | {
 def checked(tmp_path, monkeypatch):
     """Checks the project in the current folder, which has footage, and says whether anything had to be read for it."""
     monkeypatch.chdir(tmp_path)
-    warn_once.cache_clear()
     Path("drives").mkdir()
     Path("drives/first.mp4").write_bytes(b"1")
     Path("params.yaml").write_text(yaml.safe_dump(PARAMS))
@@ -77,13 +75,6 @@ def test_a_mistake_is_found_every_time(checked):
     for _ in range(2):
         with pytest.raises(UserError, match="seeds"):
             checked()
-
-
-def test_a_warning_is_repeated(checked):
-    Path("params.yaml").write_text(yaml.safe_dump(PARAMS | {"published": ["earlier"]}))
-    assert checked()
-    assert checked()
-    warn_once.cache_clear()
 
 
 def test_what_a_pattern_or_a_module_stands_for_is_always_looked_up(checked):

@@ -102,11 +102,12 @@ def test_answers_find_held_out_frames_of_renamed_footage(tmp_path):
     write_video(tmp_path / "renamed", [np.kron(frame, np.ones((8, 8, 1), np.uint8)) for frame in frames])
     target = TOWNS["pairs"]["town"]["target"]
     raw = RAW | {
-        "data_sets": TOWNS["data_sets"] | {target: {"kind": "footage", "videos": str(tmp_path / "renamed")}},
+        "data_sets": TOWNS["data_sets"] | {target: {"kind": "footage"}},
         "optical_flow": TOWNS["optical_flow"] | {target: {"estimator": "dis"}},
         "teachers": {"vit": RAW["teachers"]["vit"] | {"answers": "answers.json"}},
     }
-    workspace, params = Workspace(tmp_path), check_params(yaml.safe_dump(raw))
+    workspace = Workspace(tmp_path)
+    params = check_params(yaml.safe_dump(raw), {target: {"videos": str(tmp_path / "renamed")}})
     prepare_pair(workspace, params, "town", 1)
     pair = indexed_pair(workspace, params, "town")
     held_out = pair.evaluation.videos[0]

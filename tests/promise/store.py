@@ -1,16 +1,13 @@
-"""Writes what users of a release have on disk, for the tests of this folder to open: release-0.1.0.tar.xz.
+"""Writes what users of a release have on disk, for the tests of this folder to open: release-NUMBER.tar.xz.
 
 In a checkout of a release: PYTHONPATH=. python …/store.py FOLDER. It finishes a small project as a user would, and
 packs it without what DVC's cache holds a second time, with the release's experiments and numbers to compare with.
 """
 
-import ast
-import inspect
 import io
+import itertools
 import json
 import os
-import pkgutil
-import re
 import shutil
 import signal
 import sqlite3
@@ -19,7 +16,6 @@ import sys
 import tarfile
 from contextlib import closing
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 
@@ -55,7 +51,7 @@ pretraining:
 adaptation: {steps: 4, batch: 2, optimizer: {name: sgd, lr: 0.01, warmup: 0}}
 recipes:
   stcl: {network: tiny, temporal: fusion, method: {name: stcl, batch_norm: {batches: 1}}}
-continued: []
+continued: {}
 """
 
 LONGER = "\nrecipes:\n  longer: {network: tiny, method: {name: supervised, domain: source}, training: {steps: 6}}"
@@ -63,7 +59,7 @@ LONGER = "\nrecipes:\n  longer: {network: tiny, method: {name: supervised, domai
 
 
 def main(folder: Path) -> None:
-    """Finish the project, train the further recipe half and wholly, and write project.tar.xz and expected.json."""
+    """Finish the project, train the further recipe half and wholly, and pack all that."""
     from crossfade.cli.main import main as crossfade
 
     project = folder / "project"
@@ -78,7 +74,6 @@ def main(folder: Path) -> None:
     kept = shutil.copytree("artifacts/checkpoints", folder / "checkpoints")
     crossfade(["train", "--pair", "street", "--recipe", "longer", "--device", "cpu"])
     expected = {"data": data(), "optical_flow": flow(), "weights": weights("longer")}
-    expected |= {"names": names(), "commands": commands(), "options": options()}
     (folder / "expected.json").write_text(json.dumps(expected))
     shutil.rmtree("artifacts/models/street/longer")
     shutil.copytree(kept, "artifacts/checkpoints", dirs_exist_ok=True)
@@ -91,15 +86,13 @@ def main(folder: Path) -> None:
 
 def end_after(steps: int) -> None:
     """Train the recipe `longer`, and ask the training to end after some steps, as a cluster does."""
-    from crossfade.pipeline.steps import train_recipe
-    from crossfade.training.probe import DeployedModelProbe
+    from torch.optim.optimizer import register_optimizer_step_post_hook
 
-    from crossfade.pipeline.config.schema import read_params
-    from crossfade.pipeline.workspace import Workspace
-    from crossfade.training.config import Runtime
+    from crossfade.cli.main import main as crossfade
 
-    ask = DeployedModelProbe(steps, lambda done, _: done == steps and os.kill(os.getpid(), signal.SIGTERM))
-    train_recipe(Workspace(), read_params(), "street", "longer", 0, Runtime(device="cpu", probe=ask), 1)
+    done = itertools.count(1)
+    register_optimizer_step_post_hook(lambda *_: os.kill(os.getpid(), signal.SIGTERM) if next(done) == steps else None)
+    crossfade(["train", "--pair", "street", "--recipe", "longer", "--device", "cpu"])
 
 
 def weights(recipe: str) -> list[float]:
@@ -130,55 +123,9 @@ def flow() -> dict[str, float]:
     return {str(file): float(np.abs(OpticalFlowArchive(file).read(1, 0)[0]).mean()) for file in files}
 
 
-def names() -> dict[str, list[str]]:
-    """What the documentation, the examples and the files of a project import, with its arguments."""
-    import crossfade
-
-    root = Path(crossfade.__file__).parents[1]
-    texts = [path.read_text() for folder in ("examples", "stages") for path in (root / folder).glob("*.py")]
-    texts += [
-        block
-        for path in root.rglob("*.md")
-        for block in re.findall(r"```python\n(.*?)```", path.read_text(), re.DOTALL)
-    ]
-    found = {f"crossfade.{name}" for name in crossfade.__all__}
-    for node in (node for text in texts for node in ast.walk(ast.parse(text))):
-        if isinstance(node, ast.ImportFrom) and str(node.module).startswith("crossfade."):
-            found |= {f"{node.module}.{alias.name}" for alias in node.names}
-    return {name: arguments(name) for name in sorted(found)}
-
-
-def arguments(name: str) -> list[str]:
-    """The names of what a function or class takes; none for values and exceptions."""
-    found = pkgutil.resolve_name(name)
-    called = inspect.isroutine(found) or (inspect.isclass(found) and not issubclass(found, Exception))
-    return [*inspect.signature(found).parameters] if called else []
-
-
-def commands() -> dict[str, list[str]]:
-    """The options of each verb."""
-    from crossfade.cli.main import VERBS, verb_parser
-
-    return {verb: sorted(verb_parser(verb)._option_string_actions) for verb in VERBS}
-
-
-def options() -> dict[str, dict[str, dict[str, Any]]]:
-    """All options of methods, networks and temporal modules, with their defaults."""
-    import crossfade as cf
-
-    registries = {"METHODS": cf.METHODS, "FRAME_MODELS": cf.FRAME_MODELS, "TEMPORAL_MODULES": cf.TEMPORAL_MODULES}
-    return {
-        registry: {
-            name: kind.config_class().model_dump(mode="json")
-            for name, kind in known.items()
-            if not any(field.is_required() for field in kind.config_class.model_fields.values())
-        }
-        for registry, known in registries.items()
-    }
-
-
 def pack(folder: Path) -> None:
     """Pack the project without outputs that `dvc checkout` brings back, the experiments, and the numbers."""
+    from crossfade import __version__
     from crossfade.pipeline.config.experiments import FOLDER
 
     listed = subprocess.run(["dvc", "list", ".", "-R", "--dvc-only"], capture_output=True, text=True, check=True)
@@ -186,7 +133,7 @@ def pack(folder: Path) -> None:
     files = {str(path.relative_to(folder)): path for path in (folder / "project").rglob("*") if path.is_file()}
     files |= {f"experiments/{path.name}": path for path in FOLDER.glob("*.yaml")}
     files["expected.json"] = folder / "expected.json"
-    with tarfile.open(folder / "release-0.1.0.tar.xz", "w:xz", preset=9) as packed:
+    with tarfile.open(folder / f"release-{__version__}.tar.xz", "w:xz", preset=9) as packed:
         for name in sorted(files.keys() - cached):
             if not {".git", "mlartifacts", "tmp", "__pycache__"} & {*Path(name).parts}:
                 member = tarfile.TarInfo(name)

@@ -5,7 +5,7 @@ import shutil
 import sqlite3
 import subprocess
 import tarfile
-from contextlib import closing
+from contextlib import chdir, closing
 from pathlib import Path
 
 import numpy as np
@@ -14,8 +14,10 @@ from safetensors.numpy import load_file
 
 import crossfade as cf
 from crossfade.cli.main import main
+from crossfade.core.errors import UserError
 from crossfade.data.manifest import Manifest
 from crossfade.media.optical_flow.archive import OpticalFlowArchive
+from crossfade.pipeline.config.project import update_project
 from crossfade.pipeline.config.schema import read_params
 
 pytestmark = pytest.mark.medium
@@ -39,6 +41,9 @@ def release(tmp_path_factory):
     subprocess.run(["git", "init", "-q"], cwd=project, check=True)
     checkout = ["dvc", "checkout", "-q", "--with-deps", "evaluate@street-stcl-0"]
     subprocess.run(checkout, cwd=project, check=True)
+    shutil.copytree(project, folder / "outdated")
+    with chdir(project):
+        assert main(["update"]) == 0
     return folder
 
 
@@ -92,24 +97,32 @@ def test_shards_are_used(project, capsys):
     assert all(line.endswith(" 0 of them new") for line in lines)
 
 
-def stages_that_run():
+def repro():
     command = ["python", "-m", "dvc", "repro", "evaluate@street-stcl-0"]
-    printed = subprocess.run(command, capture_output=True, text=True, check=True).stdout
-    return [line for line in printed.splitlines() if line.startswith("Running stage")]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
-def test_dvc_repeats_no_training_before_and_after_an_update_of_the_project(project, capsys):
-    assert stages_that_run() in ([], ["Running stage 'versions':"])
+def test_an_outdated_project_stops_until_its_update_and_then_repeats_nothing(release, monkeypatch, capsys):
+    monkeypatch.chdir(release / "outdated")
+    assert "run `crossfade update`" in (stopped := repro().stderr)
+    assert "Traceback" not in stopped
+    assert main(["train", "--pair", "street", "--recipe", "stcl"]) == 2
+    assert "run `crossfade update`" in capsys.readouterr().err
     assert main(["update"]) == 0
     said = capsys.readouterr().out.splitlines()[-1]
     assert said.startswith("updated ")
     assert "kept" not in said
-    assert stages_that_run() in ([], ["Running stage 'versions':"])
+    done = repro()
+    assert done.returncode == 0, done.stderr
+    assert [line for line in done.stdout.splitlines() if line.startswith("Running stage")] == [
+        "Running stage 'versions':"
+    ]
 
 
 def test_an_interrupted_training_goes_on_and_is_recorded_among_the_earlier_runs(project, monkeypatch, caplog):
     monkeypatch.delenv("CROSSFADE_TRACKING")
     shutil.copy("longer.yaml", "params.yaml")
+    assert main(["update"]) == 0
     assert main(["train", "--pair", "street", "--recipe", "longer", "--device", "cpu", "--workers", "1"]) == 0
     assert "resumed at step 4 of 6" in caplog.text
     weights = load_file("artifacts/models/street/longer/seed-0/model.safetensors")
@@ -124,11 +137,15 @@ def test_an_interrupted_training_goes_on_and_is_recorded_among_the_earlier_runs(
     assert before <= now
 
 
-def test_every_experiment_reads(release, earlier):
+def test_every_experiment_reads_after_an_update(release, earlier, tmp_path):
     files = [*(release / "experiments").glob("*.yaml"), *(earlier / "experiments").glob("*.yaml")]
     assert len(files) == 29 + 11
     for file in files:
-        params = read_params(file)
+        shutil.copy(file, tmp_path / "params.yaml")
+        with pytest.raises(UserError, match="run `crossfade update`"):
+            read_params(tmp_path / "params.yaml")
+        update_project(tmp_path)
+        params = read_params(tmp_path / "params.yaml")
         assert params.pairs
         assert params.recipes
 

@@ -59,10 +59,10 @@ def project(finished, tmp_path, monkeypatch):
     running_stage.cache_clear()
 
 
-def changed():
+def changed(*targets):
     update_versions(PLACE)
     with Repo() as repo:
-        return {stage.addressing for stage in repo.reproduce(dry=True, run_cache=False)} - {"versions"}
+        return {stage.addressing for stage in repo.reproduce(targets or None, dry=True)} - {"versions"}
 
 
 def change_recipes(**recipes):
@@ -75,14 +75,14 @@ def test_dvc_finds_nothing_to_do(project):
 
 def test_unused_labels_are_a_note_until_a_recipe_learns_from_them(project, monkeypatch, capsys):
     folder = PLACE.pseudo_labels("town", "given", "other", 0)
-    shutil.rmtree(folder)
+    shutil.rmtree(folder)  # as DVC does
     monkeypatch.setenv("DVC_STAGE", "label@town-given-other-0")
     monkeypatch.setattr("sys.argv", ["label", "--pair=town", "--teacher=given", "--network=other", "--seed=0"])
     stages.label()
     assert "nothing to do" in capsys.readouterr().out
     assert [file.name for file in folder.iterdir()] == [UNUSED]
     change_recipes(new={"network": "other", "method": TAUGHT})
-    assert {"candidates@town-given-other-0", "label@town-given-other-0"} <= changed()
+    assert changed("label@town-given-other-0") == {"candidates@town-given-other-0", "label@town-given-other-0"}
     stages.label()
     assert [*folder.glob("*.png")]
     assert not (folder / UNUSED).exists()

@@ -50,13 +50,3 @@ def stop_outdated(packages: Iterable[ModuleType]) -> None:
     except UserError as error:
         print(f"error: {error}", file=sys.stderr)
         sys.exit(2)
-
-
-WITHOUT_TEACHERS = "dvc.yaml has no stages `teach` and `label`: add them with `crossfade update`"
-"""The reason why such a project skips the recipes whose entry of `teachers` has to be fitted; its others run."""
-
-
-def lacks_stage(root: Path, name: str) -> bool:
-    """Return whether the project in `root` has a dvc.yaml without a stage, such as "teach"."""
-    graph = root / "dvc.yaml"
-    return graph.is_file() and f"stages.{name}".encode() not in graph.read_bytes()

@@ -14,6 +14,8 @@ from crossfade.core.yaml_files import dump, parse
 
 GONE = "crossfade-removes-"
 """Marks a key whose line is cut from the text. ruamel.yaml would delete the comments below a key together with it."""
+MERGE = "crossfade-merges"
+"""Stands for `<<` while the text is edited, because ruamel.yaml cannot remove a key from what is merged elsewhere."""
 
 
 class _Representer(RoundTripRepresenter):
@@ -36,13 +38,14 @@ def rewritten(text: str, content: Mapping[str, Any]) -> tuple[str, bool]:
 
     If two uses of one anchor have come to differ, the result may be a plain dump.
     """
-    document, written = _editor().load(text), io.StringIO()
+    document, written = _editor().load(text.replace("<<", MERGE)), io.StringIO()
     _change(document, parse(text), content)
     _editor().dump(document, written)
-    result = re.sub(rf"(?m)^ *{GONE}.*\n", "", written.getvalue())
+    marked = written.getvalue().replace(MERGE, "<<")
+    result = re.sub(rf"(?m)^ *{GONE}.*\n", "", marked)
     if parse(result) != content:
         return dump(content, sort_keys=False), "#" not in text
-    return result, all(comment.rstrip() in written.getvalue() for comment in re.findall("#.*", text))
+    return result, all(comment.rstrip() in marked for comment in re.findall("#.*", text))
 
 
 def _editor() -> YAML:
@@ -57,20 +60,20 @@ def _change(node: CommentedMap, old: Mapping[str, Any], new: Mapping[str, Any]) 
 
     An anchor's node is visited once for each use. What `<<` merges into a mapping is changed at its anchor.
     """
-    own, earlier = dict(node.non_merged_items()), dict(old)
+    earlier = dict(old)
     for key in [key for key in old if key not in new]:
         is_renamed = KEYS.get(key) in new.keys() - old.keys()
         if is_renamed:
             earlier[KEYS[key]] = old[key]
-        if key in own and is_renamed:
-            _rename(node, key, KEYS[key], own[key])
-        elif key in own:
+        if key in node and is_renamed:
+            _rename(node, key, KEYS[key], node[key])
+        elif key in node:
             _remove(node, key)
     for key, value in new.items():
         present = node.get(key)
         if isinstance(present, CommentedSeq) and isinstance(value, Mapping):
             node[key] = _by_name(present, earlier[key], value)
-        elif key in earlier and earlier[key] == value:
+        elif key in earlier and (earlier[key] == value or key not in node):
             continue
         elif _can_change(present, earlier.get(key), value):
             _change(present, earlier[key], value)
@@ -88,7 +91,7 @@ def _can_change(node: Any, old: Any, new: Any) -> bool:
 
 def _place_of_new_key(node: CommentedMap, key: str) -> int:
     """Return its own place, or that before the last key, to which the lines below the mapping belong."""
-    keys = [name for name, _ in node.non_merged_items()]
+    keys = [*node]
     return keys.index(key) if key in keys else max(len(keys) - 1, 0)
 
 
@@ -104,7 +107,7 @@ def _by_name(recipes: CommentedSeq, old: list[Any], new: Mapping[str, Any]) -> C
 
 
 def _rename(node: CommentedMap, key: str, name: str, value: Any) -> None:
-    place, comment = [each for each, _ in node.non_merged_items()].index(key), node.ca.items.pop(key, None)
+    place, comment = [*node].index(key), node.ca.items.pop(key, None)
     del node[key]
     node.insert(place, name, value)
     if comment:

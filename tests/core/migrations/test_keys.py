@@ -1,45 +1,41 @@
-"""Earlier names work as the present ones do, and one line says these."""
-
-from argparse import ArgumentTypeError
+"""Keys of earlier releases are translated to the present ones, by `crossfade update` and in stored models alone."""
 
 import pytest
 import yaml
 
 from crossfade.core.errors import UserError
-from crossfade.core.migrations.keys import (
-    CONSTANTS,
-    KEYS,
-    OPTIONS,
-    present_launch,
-    present_options,
-    present_params,
-    present_words,
-    warn_once,
-)
+from crossfade.core.migrations.keys import CONSTANTS, KEYS, OPTIONS, upgraded_description
+from crossfade.core.migrations.params import upgraded_params
+from crossfade.core.migrations.retired import RETIRED
+from crossfade.core.versions import up_to_date
 from crossfade.methods import METHODS, method_config
-from crossfade.pipeline.config.experiments import experiment_text
+from crossfade.pipeline.config.experiments import experiment_names, experiment_text
 from crossfade.pipeline.config.schema import check_params
 
 
-@pytest.fixture(autouse=True)
-def _each_warning_again():
-    warn_once.cache_clear()
+def present_options(options):
+    return upgraded_params({"recipes": {"a": {"method": options}}})["recipes"]["a"]["method"]
 
 
-def test_a_file_with_earlier_names_means_the_same_as_with_present_ones(caplog):
+def test_a_file_with_earlier_names_is_refused_until_it_is_translated():
     present = yaml.safe_load(experiment_text("street"))
     earlier = yaml.safe_load(experiment_text("street"))
     earlier["motion"] = earlier.pop("optical_flow")
     earlier["adaptation"]["optimiser"] = earlier["adaptation"].pop("optimizer")
-    assert check_params(yaml.safe_dump(earlier)) == check_params(yaml.safe_dump(present))
-    (line,) = [record.getMessage() for record in caplog.records]
-    assert line.startswith("params.yaml: ")
-    assert "optimiser → optimizer, motion → optical_flow" in line
+    with pytest.raises(UserError, match="has keys of an earlier release: run `crossfade update`"):
+        check_params(yaml.safe_dump(earlier))
+    assert upgraded_params(earlier) == present
+
+
+@pytest.mark.parametrize("name", experiment_names())
+def test_a_present_file_needs_no_translation(name):
+    content = yaml.safe_load(experiment_text(name))
+    assert upgraded_params(content) == content
 
 
 def test_names_that_the_user_has_chosen_stay():
     names = {"motion": {"method": {"name": "adabn"}}, "optimiser": {"method": {"name": "adabn"}}}
-    assert present_params({"recipes": names}) == {"recipes": names}
+    assert upgraded_params({"recipes": names}) == {"recipes": names}
 
 
 def test_options_of_what_the_user_has_written_stay():
@@ -48,14 +44,13 @@ def test_options_of_what_the_user_has_written_stay():
         "networks": {"b": {"kind": "mine", "motion": "own"}},
         "recipes": {"c": {"method": {"name": "mine", "colours": 3, "templates": "all", "target_classes": 5}}},
     }
-    assert present_params(content) == content
+    assert upgraded_params(content) == content
 
 
-def test_no_present_option_is_taken_for_an_earlier_one(caplog):
+def test_no_present_option_is_taken_for_an_earlier_one():
     for name, method in METHODS.items():
         options = {"name": name, **method.config_class().model_dump()}
         assert present_options(options) == options
-    assert not caplog.records
 
 
 @pytest.mark.parametrize(
@@ -78,10 +73,8 @@ def test_no_present_option_is_taken_for_an_earlier_one(caplog):
         ("stcl", {"mixing": {"target_classes": 2, "mix_motion": False}}, {"mixing": {"mix_optical_flow": False}}),
     ],
 )
-def test_earlier_options_of_a_method_mean_the_present_ones(name, earlier, present, caplog):
-    assert method_config({"name": name, **earlier}) == method_config({"name": name, **present})
-    assert len(caplog.records) == 1
-    assert caplog.records[0].getMessage().startswith(f"method {name}: these deprecated names still work")
+def test_earlier_options_of_a_method_mean_the_present_ones(name, earlier, present):
+    assert method_config(present_options({"name": name, **earlier})) == method_config({"name": name, **present})
 
 
 @pytest.mark.parametrize(
@@ -91,30 +84,40 @@ def test_earlier_options_of_a_method_mean_the_present_ones(name, earlier, presen
             {"labels": {"labeller": "self", "labeler": "ema"}},
             "labels.labeller has been renamed to labeler, and both are given",
         ),
-        ({"source_share": 0.1, "batch_norm": {}}, "source_share has moved into batch_norm, and both are given: remove"),
+        ({"source_share": 0.1, "batch_norm": {}}, "source_share has moved into .*batch_norm, and both are given"),
         ({"mixing": {"target_classes": 3}}, "mixing.target_classes is no longer an option, and is always 2: remove it"),
     ],
 )
 def test_what_cannot_be_followed_is_a_sentence(options, sentence):
-    with pytest.raises(UserError, match=sentence.replace(".", r"\.")):
+    with pytest.raises(UserError, match=sentence):
         present_options({"name": "stcl", **options})
 
 
-def test_options_of_commands_have_their_present_names(caplog):
-    words = ["drive.mp4", "--motion", "dis", "--optical_flow=dis", "--", "--motion"]
-    assert present_words(words) == ["drive.mp4", "--optical-flow", "dis", "--optical-flow=dis", "--", "--motion"]
-    assert "--motion → --optical-flow" in caplog.text
-    with pytest.raises(UserError, match="--motion has been renamed to --optical-flow, and both are given"):
-        present_words(["--motion", "dis", "--optical-flow", "none"])
+def test_a_retired_option_goes_from_its_kind_alone(monkeypatch):
+    monkeypatch.setitem(RETIRED, "data_sets.<bdd>.speed", 1)
+    sets = {"a": {"kind": "bdd", "speed": 1}, "b": {"kind": "footage", "speed": 1}}
+    assert upgraded_params({"data_sets": sets})["data_sets"] == sets | {"a": {"kind": "bdd"}}
+    with pytest.raises(UserError, match=r"data_sets\.a\.speed is no longer an option, and is always 1"):
+        upgraded_params({"data_sets": {"a": {"kind": "bdd", "speed": 2}}})
+    assert up_to_date({"section": sets["a"]}, {"section": {"kind": "bdd"}})
+    assert not up_to_date({"section": sets["b"]}, {"section": {"kind": "footage"}})
 
 
-def test_a_command_that_launched_stages_says_where_they_run():
-    assert present_launch("srun --gpus={gpus} --cpus-per-task=8 --time=4:00:00") == "slurm:cpus-per-task=8,time=4:00:00"
-    assert present_launch("srun -p gpu --gres=gpu:{gpus}") == "slurm:partition=gpu"
-    assert present_launch("srun") == "slurm"
-    for command in ("ssh node", "srun --exclusive", "srun -p", ""):
-        with pytest.raises(ArgumentTypeError, match="is not a supported srun command: use --on slurm:partition=NAME"):
-            present_launch(command)
+def test_a_record_may_have_a_retired_option_in_its_place_and_with_its_value(monkeypatch):
+    monkeypatch.setitem(RETIRED, "method.labels.speed", 1)
+    assert up_to_date({"method": {"labels": {"speed": 1}}}, {"method": {"labels": {}}})
+    assert not up_to_date({"method": {"labels": {"speed": 2}}}, {"method": {"labels": {}}})
+    assert not up_to_date({"method": {"speed": 1}}, {"method": {}})
+
+
+def test_a_stored_model_loses_its_retired_options(monkeypatch):
+    monkeypatch.setitem(RETIRED, "networks.*.speed", ...)
+    monkeypatch.setitem(RETIRED, "networks.*.temporal.depth", 2)
+    stored = {"frame": {"kind": "deeplab", "speed": 3}, "temporal": {"kind": "fusion", "depth": 2}}
+    assert upgraded_description({"model": stored})["model"] == {
+        "frame": {"kind": "deeplab"},
+        "temporal": {"kind": "fusion"},
+    }
 
 
 def test_no_present_name_is_an_earlier_one():

@@ -2,7 +2,6 @@
 
 import pytest
 import torch
-import yaml
 
 from crossfade.core.errors import UserError
 from crossfade.core.yaml_files import parse
@@ -34,7 +33,7 @@ def first_pair(params: Params) -> Pair:
 def test_an_experiment_is_complete_and_valid(name):
     params = experiment(name)
     sections = [section for section in parse(experiment_text(name)) if section != "teachers"]
-    assert [*sections, "extensions", "label_spaces", "teachers", "budget"] == list(Params.model_fields)
+    assert [*sections, "extensions", "label_spaces", "teachers"] == list(Params.model_fields)
     pairs = params.pairs.values()
     assert name == "panel" or list(params.pairs) == [
         {"footage": "street_footage", "street_dinov2": "street"}.get(name, name)
@@ -163,19 +162,6 @@ def test_the_long_street_experiments_differ_in_their_recipes_only():
     looks = {name: n.arguments.get("inner", {"kind": n.kind, **n.arguments}) for name, n in field.networks.items()}
     assert looks["lite0"] == looks["lite0_dtern"] == looks["lite0_hrda"]  # several frames, or two resolutions
     assert looks["lite0_psp"] == looks["lite0_tmanet"]  # which reads the encoder's last stage alone, so at stride 8
-
-
-def test_an_experiment_of_an_earlier_version_may_be_replaced():
-    raw = parse(experiment_text("panel"))  # made into that of 0.1.0
-    del raw["teachers"]
-    offline = {"scales": [2.5], "flip": False, "start_weight": 0.25, "frames": 24}
-    teacher = {"kind": "model", "folder": "street-dinov2", "optional": True, "offline": offline}
-    for name in ("self_training", "mic", "quadmix", "tps", "stcl"):
-        raw["recipes"][name]["method"]["teacher"] = teacher
-    text = yaml.safe_dump(raw)
-    check_replaceable(text, "street")
-    with pytest.raises(UserError, match="has been edited"):
-        check_replaceable(text.replace("steps: 60", "steps: 61"), "street")
 
 
 @pytest.mark.parametrize("name", experiment_names())

@@ -4,7 +4,6 @@ import pytest
 import yaml
 
 from crossfade.core.errors import UserError
-from crossfade.core.migrations.keys import warn_once
 from crossfade.pipeline.config.paths import add_missing, read_paths, with_path, write_paths
 
 FIELDS = ["kind", "root", "archives", "fetch", "layout"]
@@ -70,13 +69,9 @@ def test_a_folder_of_videos_within_the_root_belongs_to_the_layout():
         with_path("mine", {"kind": "bdd"}, ["kind", "root", "videos"], {"mine": {"videos": "/x"}})
 
 
-def test_a_path_in_params_yaml_counts_until_paths_yaml_has_one(caplog):
-    warn_once.cache_clear()
-    section = {"kind": "camvid", "root": "/old", "archives": ["a.zip"]}
-    assert with_path("mine", section, FIELDS, {"mine": {}}) == section
-    assert "data_sets.mine.root still works, but belongs in paths.yaml: run crossfade use mine=PATH" in caplog.text
-    assert with_path("mine", section, FIELDS, {"mine": {"root": "/new"}}) == {"kind": "camvid", "root": "/new"}
-    assert "data_sets.mine.root is ignored" in caplog.text
+def test_a_path_in_params_yaml_is_refused():
+    with pytest.raises(UserError, match=r"data_sets\.mine\.root belongs in paths\.yaml: run `crossfade update`"):
+        with_path("mine", {"kind": "camvid", "root": "/old"}, FIELDS, {"mine": {"root": "/new"}})
 
 
 def test_an_entry_has_the_keys_of_its_kind():

@@ -7,8 +7,11 @@ import pytest
 from crossfade.cli.main import main
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_json, write_json
+from crossfade.core.migrations.projects import RECORD
+from crossfade.core.yaml_files import dump, parse
 from crossfade.pipeline.config import project
-from crossfade.pipeline.config.project import RECORD, Update, create_project, update_project
+from crossfade.pipeline.config.paths import read_paths
+from crossfade.pipeline.config.project import Update, create_project, update_project
 
 
 @pytest.fixture
@@ -62,21 +65,36 @@ def test_an_interrupted_update_is_completed(library, tmp_path):
 
 
 def test_only_a_project_is_updated(tmp_path):
-    with pytest.raises(UserError, match=r"there is no dvc.yaml in .*: change to the project's folder"):
+    with pytest.raises(UserError, match=r"there is no params.yaml in .*: change to the project's folder"):
         update_project(tmp_path)
-    with pytest.raises(UserError, match="is the source checkout of crossfade: update it with git pull"):
-        update_project(project.CHECKOUT)
+
+
+def test_the_source_checkout_gets_its_files_from_git(library, tmp_path, monkeypatch):
+    create_project(tmp_path / "mine")
+    monkeypatch.setattr(project, "CHECKOUT", tmp_path / "mine")
+    (library / "dvc.yaml").write_text("2")
+    assert update_project(tmp_path / "mine") == Update()
+
+
+def test_locations_move_into_paths_yaml(tmp_path):
+    sets = {"a": {"kind": "bdd", "root": "/a", "videos": "clips"}, "b": {"kind": "footage", "videos": "old.mp4"}}
+    (tmp_path / "params.yaml").write_text(dump({"data_sets": sets}))
+    (tmp_path / "paths.yaml").write_text("{a: {}, b: {videos: new.mp4}}")
+    update_project(tmp_path)
+    assert read_paths(tmp_path / "paths.yaml") == {"a": {"root": "/a"}, "b": {"videos": "new.mp4"}}
+    left = {"a": {"kind": "bdd", "videos": "clips"}, "b": {"kind": "footage"}}
+    assert parse((tmp_path / "params.yaml").read_text()) == {"data_sets": left}
 
 
 def test_the_command_ends_with_one_sentence(tmp_path, monkeypatch, capsys):
     create_project(tmp_path)
     monkeypatch.chdir(tmp_path)
     (tmp_path / "dvc.yaml").write_text((tmp_path / "dvc.yaml").read_text() + "# mine\n")
-    (tmp_path / "stages/show.py").write_text("outdated")
+    (tmp_path / "stages/label.py").write_text("outdated")
     record = read_json(tmp_path / RECORD) | {"dvc.yaml": "0"}
-    write_json(tmp_path / RECORD, record | {"stages/show.py": project.sha256(tmp_path / "stages/show.py")})
+    write_json(tmp_path / RECORD, record | {"stages/label.py": project.sha256(tmp_path / "stages/label.py")})
     assert main(["update"]) == 0
     assert capsys.readouterr().out.splitlines()[-1] == (
-        "updated stages/show.py, kept dvc.yaml as you have changed it: merge what you need from dvc.yaml.new, "
+        "updated stages/label.py, kept dvc.yaml as you have changed it: merge what you need from dvc.yaml.new, "
         "delete it, and type crossfade run"
     )

@@ -31,7 +31,7 @@ MISTAKES = {
     "top": (lambda p: p.update(sedes=[1]), "unknown key 'sedes'; did you mean 'seeds'"),
     "both_names": (
         lambda p: p.update(motion={}),
-        "motion has been renamed to optical_flow, and both are given: remove motion",
+        "has keys of an earlier release: run `crossfade update`",
     ),
     "pair": (lambda p: p["pairs"]["street"].update(targte="x"), "did you mean 'target'"),
     "pair_source": (lambda p: p["pairs"]["street"].update(source="street_plane"), "did you mean 'street_plain'"),
@@ -73,7 +73,7 @@ MISTAKES = {
         "unknown key 'data_sets.street_plain.archives'",
     ),
     "footage_has_no_archives": (
-        lambda p: p["data_sets"].update(mine={"kind": "footage", "videos": "x", "archives": ["a.zip"]}),
+        lambda p: p["data_sets"].update(mine={"kind": "footage", "archives": ["a.zip"]}),
         "unknown key 'data_sets.mine.archives'",
     ),
     "training": (lambda p: p["recipes"]["stcl"].update(training={"step": 3}), "did you mean 'steps'"),
@@ -177,7 +177,6 @@ INSIDE = {
         {"root": "artifacts", "fetch": [{"url": "http://a/b", "sha256": "0" * 64, "to": "c"}]},
     ),
     "sequences": ({"kind": "camvid", "sequences": "../../artifacts/videos"}, {"root": "data/x"}),
-    "lists": ({"kind": "bdd", "lists": {"val": "../../artifacts/val.txt"}}, {}),
     "videos": ({"kind": "footage"}, {"videos": ["drives/*.mp4", "artifacts/mine/*.mp4"]}),
     "labels": ({"kind": "footage", "labels": {"folder": "artifacts/labels", "table": "camvid11"}}, {"videos": "a.mp4"}),
 }

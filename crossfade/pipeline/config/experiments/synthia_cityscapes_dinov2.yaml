@@ -55,7 +55,6 @@ teachers:              # teachers write pseudo-labels for the target before a re
     frames: 300
     label_every: 3     # the last frame of every snippet; optical flow labels the two before it
     head: {source_steps: 3000, target_steps: 400, patches: 192000}
-    street_head: false # no other data than the pair's source, as in the published settings
 
 pretraining:           # trains the source model on the augmented source; the report lists it as source_only
   method: {name: supervised, domain: source}
