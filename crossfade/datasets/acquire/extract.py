@@ -4,6 +4,7 @@ Declared and actual sizes are bounded, and every member is written completely or
 records which files were extracted, so that they need not be compared with the archives again.
 """
 
+import shutil
 import zlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
@@ -14,7 +15,6 @@ from typing import Literal, NamedTuple
 from crossfade.core.errors import UserError
 from crossfade.core.files import atomic_path
 from crossfade.core.progress import ProgressBar, readable
-from crossfade.core.room import free_disk
 from crossfade.data.manifest_io import read_table, values, write_table
 from crossfade.datasets.acquire.archive import (
     CHUNK,
@@ -137,7 +137,7 @@ class _Target:
 
 def check_free_space(folder: Path, needed: int) -> None:
     """Raise a UserError if the disk of a folder, which need not exist yet, has no room for `needed` bytes."""
-    free = free_disk(folder)
+    free = shutil.disk_usage(next(each for each in (folder, *folder.absolute().parents) if each.exists())).free
     if needed and needed + MIN_FREE_BYTES > free:
         raise UserError(
             f"{readable(needed)} must be written below {folder}, but only {readable(free)} are free there: free some "
