@@ -8,10 +8,9 @@ import pytest
 from matplotlib.path import Path as Outline
 
 from crossfade.core.errors import UserError
-from crossfade.labels.classes.class_list import ClassList, read_classes
+from crossfade.labels.classes.class_list import ClassList
 from crossfade.labels.exports import brush, read_annotations, shapes
 from crossfade.labels.exports.tasks import write_tasks
-from crossfade.media.images import read_label
 from tests.helpers.exports import cvat_export, label_studio_export, png, zipped
 
 SIZE = (8, 10)
@@ -282,11 +281,9 @@ def test_yolo_classes_are_found_above_the_labels_or_given(tmp_path):
     assert (named(read_annotations(tmp_path / "bare", {0: "road", 1: "car"})) == SCENE).all()
 
 
-def test_written_labels_stay_in_their_folder_and_open_with_their_classes(tmp_path):
+def test_names_stay_inside_of_the_export(tmp_path):
     export = read_annotations(written(tmp_path / "in", {"a.json": coco(name="../../elsewhere/a.jpg")}))
-    assert list(export.write(tmp_path / "out").values()) == [tmp_path / "out/elsewhere/a.png"]
-    names = dict(read_classes(tmp_path / "out/classes.json").ids())
-    assert (np.vectorize(lambda k: names.get(k, ""), "O")(read_label(tmp_path, "out/elsewhere/a.png")) == SCENE).all()
+    assert [image.name for image in export.images] == ["elsewhere/a.jpg"]
 
 
 def test_the_sentences_say_what_was_assumed_and_left_out(tmp_path):

@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -12,7 +12,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from crossfade.core.errors import UserError
-from crossfade.core.files import write_json, write_png
 from crossfade.core.spacing import spread_evenly
 from crossfade.core.validation import validated
 from crossfade.data.label_space import IGNORE
@@ -192,19 +191,6 @@ class Annotations:
     def _may_be_corrected(self, image: AnnotatedImage) -> bool:
         is_told = bool(image.predictions) or self.overlaps != SMALLER_ON_TOP  # such formats record no edits
         return is_told and any(region.origin != "drawn" for region in image.regions)
-
-    def write(
-        self, folder: Path, sizes: Callable[[AnnotatedImage], Size | None] | None = None, background: bool = False
-    ) -> dict[str, Path]:
-        """Write each label image as `<name>.png`, and their classes as classes.json; return {name: its PNG}.
-
-        `sizes` gives the size of an image's picture, see `draw`.
-        """
-        files = {image.name: folder / f"{without_suffix(image.name)}.png" for image in self.images}
-        for image in self.images:
-            write_png(files[image.name], self.draw(image, sizes(image) if sizes else None, background))
-        write_json(folder / "classes.json", self.class_list(background).model_dump(mode="json", exclude_none=True))
-        return files
 
     def sentences(self, background: bool = False) -> list[str]:
         """Return notes for the user on what was read, what was assumed, and what was left out."""
