@@ -15,7 +15,7 @@ PAGES = {
     "tests/README.md": "tests.md",
 }
 """Files outside of docs/, and the pages that show them."""
-OUTSIDE = re.compile(r"\[([^\]]+)\]\((?:LICENSE|CITATION\.cff)\)")
+OUTSIDE = re.compile(r"\[([^\]]+)\]\((?:LICENSE|CITATION\.cff|tests/promise/README\.md)\)")
 
 gc.set_threshold(50_000)  # the search for cyclic garbage would slow the build down
 

@@ -1,1 +1,1 @@
-"""`crossfade review`: estimates which of two models is better from a few points that a person labels."""
+"""`crossfade review`: the page on which a person corrects a model by clicks."""
