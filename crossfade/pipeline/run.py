@@ -10,6 +10,7 @@ from typing import Any, Literal, NamedTuple
 import torch
 
 from crossfade.core.files import read_json, read_note
+from crossfade.core.migrations.keys import without_retired
 from crossfade.core.validation import validated
 from crossfade.core.versions import TRAINED_BY, VOTING, options_of, up_to_date
 from crossfade.data.flips import without_flips
@@ -101,7 +102,7 @@ class Run:
     ) -> "Run":
         """Describe the training of a student of a teacher's vote; what `own` does not state is the source model's."""
         before = read_run(source_model)
-        pretraining = before["parameters"]["pretraining"]
+        pretraining = {key: without_retired(each, key) for key, each in before["parameters"]["pretraining"].items()}
         kind = type(method_config(own.method))
         shared = method_config(pretraining["method"]).model_dump(include={*kind.model_fields}, exclude_unset=True)
         method = validated(kind, shared | own.method, "method")

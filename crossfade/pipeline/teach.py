@@ -63,7 +63,7 @@ def teach(
     pair, config = indexed_pair(workspace, params, pair_name), params.teachers[teacher]
     folder, context = workspace.teacher(pair_name, teacher, seed), teacher_context(pair, runtime, workers)
     uncorrected = workspace.uncorrected_teacher(pair_name, teacher, seed)
-    tags = {"stage": "teach", "pair": pair_name, "teacher": teacher, "seed": seed}
+    tags: dict[str, Any] = {"stage": "teach", "pair": pair_name, "teacher": teacher, "seed": seed}
     if config.answers is not None and _has_learned_file(folder, tags | _inputs(pair, config), config, workspace):
         return folder
     located = located_answers(pair, params, teacher)

@@ -9,7 +9,7 @@ import shutil
 from collections import Counter
 from dataclasses import replace
 from pathlib import Path
-from typing import Self, final
+from typing import Any, Self, final
 
 import torch
 from torch import Tensor
@@ -59,7 +59,7 @@ class FoundationTeacher(Teacher):
             UserError: there is nothing that it could learn the classes from.
         """
         fitting = Fitting(config, data, context, seed, log)
-        notes = {"learned_from": fitting.train(), "trained_on": fitting.trained_on}
+        notes: dict[str, Any] = {"learned_from": fitting.train(), "trained_on": fitting.trained_on}
         trained = fitting.network
         size = fitted_size(data.target.size, config.size)
         save_head(folder, trained.network, trained.config, _as_drawn(context), size, **notes)
@@ -100,7 +100,7 @@ class FoundationTeacher(Teacher):
             learned_from[name] = answers if before.startswith("nothing") else f"{before}, and {answers}"
         trained_on["target"] += f", with {len(points)} labeled points"
         size = fitted_size(data.target.size, config.size)
-        notes = {"learned_from": learned_from, "trained_on": trained_on}
+        notes: dict[str, Any] = {"learned_from": learned_from, "trained_on": trained_on}
         save_head(folder, network.network, network.config, _as_drawn(context), size, **notes)
 
     @classmethod
