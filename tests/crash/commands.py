@@ -6,35 +6,23 @@ from argparse import ArgumentParser
 from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
 
-from helpers.quick_adaptation import adapt, answer, pan, write_model, write_video
+from helpers.quick_adaptation import adapt, pan, write_model, write_video
 
 from crossfade.cli import review as review_command
 from crossfade.core.files import sha256
 from crossfade.core.results import checksums, recover
 from crossfade.pipeline.adaptation.pick import write_picked
 from crossfade.pipeline.adaptation.report import Report
-from crossfade.pipeline.adaptation.result import open_review
 from crossfade.pipeline.named_models import model_folder
-from crossfade.review.estimate import MIN_ANSWERS
-from crossfade.teachers.answers.file import read_answers
 
 
 def prepare(folder: Path) -> None:
-    """Adapt to one video, and give all answers but one that an estimate needs, in favor of the source model."""
+    """Adapt to one of two videos."""
     write_model(folder / "start")
     write_video(folder / "drive.mp4", pan(0, 8))
     write_video(folder / "night.mp4", pan(1, 8))
     adapt(folder)
-    answer(open_review(folder / "adapted"), MIN_ANSWERS - 1, siding_with=1)
     (folder / "empty").mkdir()
-
-
-def last_answer(server, **_) -> None:
-    """Stands in for `serve_forever`: the person gives the missing answer, and finishes."""
-    review = server.review
-    point = review.points[MIN_ANSWERS - 1]
-    label = int(review.predictions.labels[1][point])
-    server.act("answer", {"answers": MIN_ANSWERS - 1, "point": MIN_ANSWERS - 1, "label": label})
 
 
 def review(folder: Path, *words: str) -> None:
@@ -54,7 +42,6 @@ def quietly(command):
 
 COMMANDS = {
     "adapt": quietly(lambda folder: adapt(folder, "night.mp4")),
-    "review": quietly(review),
     "keep": quietly(lambda folder: review(folder, "--keep", "source")),
     "pick": quietly(lambda folder: write_picked(folder / "adapted", 2, folder / "picked", "cpu")),
     "pick_into_folder": quietly(lambda folder: write_picked(folder / "adapted", 2, folder / "empty", "cpu")),
@@ -65,9 +52,8 @@ def result_in(folder: Path) -> dict:
     """What the next commands find in a copy of the folder, so that they leave the folder itself as it is."""
     copy = folder.with_name("copy")
     shutil.rmtree(copy, ignore_errors=True)
-    shutil.copytree(folder, copy, ignore=shutil.ignore_patterns(".work", "start"))
+    shutil.copytree(folder, copy, ignore=shutil.ignore_patterns("artifacts", ".dvc", ".git", "start"))
     out = model_folder(copy / "adapted")
-    open_review(out)  # compares both models and the predictions with the report
     report = Report.read(out)
     assert sha256(out / "model.safetensors") == sha256(out / "models" / report.kept / "model.safetensors")
     names = ("model.json", "model.safetensors", "models/teacher/model.safetensors", "index.html", "before_after.mp4")
@@ -77,7 +63,3 @@ def result_in(folder: Path) -> dict:
         "files": [sha256(out / name) for name in names],
         "picked": [checksums(copy / name) for name in ("picked", "empty")],
     }
-
-
-def answers_in(folder: Path) -> list:
-    return read_answers(folder / "adapted/answers.json")

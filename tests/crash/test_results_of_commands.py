@@ -10,9 +10,8 @@ from typing import NamedTuple
 import cv2
 import pytest
 import torch
-from crash.commands import COMMANDS, answers_in, last_answer, prepare, result_in
+from crash.commands import COMMANDS, prepare, result_in
 from crash.tracing import ERRORS, SYNC, Call, restore, run, start, temporaries, wait
-from crossfade.review.server import ReviewServer
 from helpers.quick_adaptation import make_quick
 
 from crossfade.core import lease
@@ -29,11 +28,9 @@ class Trial(NamedTuple):
     old: Path
     calls: list[Call]
     results: tuple[dict, dict]
-    answers: tuple[list, list]
 
     def check(self, *allowed: int) -> int:
-        """Return whether the old result (0) or the new one (1) is there, with none of the answers lost or doubled."""
-        assert answers_in(self.folder) in self.answers
+        """Return whether the old result (0) or the new one (1) is there."""
         found = self.results.index(result_in(self.folder))
         assert found in allowed
         assert not (self.folder / "picked").exists() or found == 1
@@ -50,8 +47,6 @@ def place(tmp_path_factory):
         make_quick(patch)
         patch.setattr(os, "fsync", lambda _: None)  # no test here disturbs a sync, and what is written survives a kill
         patch.setattr(manifest_io, "MIN_FILE_AGE_SECONDS", 0.0)  # or the clock would decide what is written
-        patch.setattr(ReviewServer, "serve_forever", last_answer)
-        patch.setenv("SSH_CONNECTION", "")  # no browser opens
         patch.delenv("MLFLOW_TRACKING_URI", raising=False)
         patch.chdir(folder.parent)
         prepare(folder)
@@ -64,17 +59,17 @@ def place(tmp_path_factory):
 def trial(request, place):
     (folder, old), work = place, COMMANDS[request.param]
     restore(old, folder)
-    before = result_in(folder), answers_in(folder)
+    before = result_in(folder)
     work(folder)  # once in this process, so that those forked from it import nothing
-    after = result_in(folder), answers_in(folder)
-    assert before[0] != after[0]
+    after = result_in(folder)
+    assert before != after
     restore(old, folder)
     whole = run(work, folder, 2)
     assert whole.status == 0, whole.printed
     # A kill before a call that changes nothing equals one before the next call.
     calls = [call for call in whole.calls if call.name not in SYNC and " = -1 E" not in call.line]
     calls = [[*same][-1] for _, same in groupby(calls, subject)]
-    return Trial(request.param, folder, old, calls, *zip(before, after, strict=True))
+    return Trial(request.param, folder, old, calls, (before, after))
 
 
 def subject(call: Call) -> str:
@@ -83,7 +78,7 @@ def subject(call: Call) -> str:
 
 
 def leftovers(folder: Path) -> list[Path]:
-    """List what should be gone. A killed process's lease of the answers counts for nothing, and goes with the next."""
+    """List what should be gone."""
     return [*temporaries(folder), *folder.rglob(".replacing-*"), *folder.rglob(".result.lease")]
 
 

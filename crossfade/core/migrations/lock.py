@@ -6,7 +6,6 @@ import json
 import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from functools import reduce
 from pathlib import Path
 from typing import Any
 
@@ -112,9 +111,11 @@ def _carry_values(recorded: dict[str, Any], old: Mapping[str, Any], new: Mapping
             recorded[VERSIONS][key] = re.sub(r" attempt \d+$", "", value)
 
 
-def _at(content: Mapping[str, Any], key: str) -> Any:
+def _at(content: Any, key: str) -> Any:
     """Return the value under a dotted key, or None."""
-    return reduce(lambda inner, part: inner.get(part) if isinstance(inner, Mapping) else None, key.split("."), content)
+    for part in key.split("."):
+        content = content.get(part) if isinstance(content, Mapping) else None
+    return content
 
 
 def _entry(root: Path, path: Path) -> dict[str, str]:

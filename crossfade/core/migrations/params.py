@@ -99,7 +99,7 @@ def _filled(own: Any, preset: Any) -> Any:
 
 def _retire(params: Entry) -> None:
     """Remove the retired options, in place."""
-    trainings = [("pretraining", params.get("pretraining"))]
+    trainings: list[tuple[str, Any]] = [("pretraining", params.get("pretraining"))]
     for section in ("pairs", "data_sets", "optical_flow", "networks", "teachers"):
         for name, entry in _entries(params, section):
             if section in ("networks", "teachers"):
@@ -110,9 +110,9 @@ def _retire(params: Entry) -> None:
     for section in ("recipes", "continued"):
         trainings += [(f"{section}.{name}", recipe) for name, recipe in _entries(params, section)]
     parts = {"method": "method", "training": "training", "temporal": "networks.*.temporal"}
-    for place, entry in trainings:
-        for key in parts.keys() & entry.keys() if isinstance(entry, dict) else ():
-            entry[key] = without_retired(entry[key], parts[key], f"{place}.{key}.")
+    for place, owner in trainings:
+        for key in parts.keys() & owner.keys() if isinstance(owner, dict) else ():
+            owner[key] = without_retired(owner[key], parts[key], f"{place}.{key}.")
     if "adaptation" in params:
         params["adaptation"] = without_retired(params["adaptation"], "training", "adaptation.")
 
