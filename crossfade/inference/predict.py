@@ -18,7 +18,6 @@ from crossfade.inference.inputs import DamagedInputError, Input, InputFrames, fi
 from crossfade.inference.notes import InputNotes, Tally
 from crossfade.inference.outputs.base import Segmented, Write
 from crossfade.inference.outputs.ledger import Ledger, records_of, with_recorded_names
-from crossfade.inference.outputs.overlay import FOLDER_RATE as FOLDER_RATE
 from crossfade.inference.outputs.overlay import overlay_writer
 from crossfade.inference.predict_live import predict_live
 from crossfade.inference.request import Request as Request

@@ -1,11 +1,17 @@
 """Move the intermediate files of a result that `crossfade adapt` wrote up to 0.8.0 to their places in a project."""
 
+import shutil
 from pathlib import Path
 
 from crossfade.core.files import read_note, write_json
 from crossfade.core.results import locked
 
 WORK = ".work"
+REPLACED = (
+    "source", "optical_flow", "pairs", "checkpoints", "pretrained", "candidates", "student", "student_without_labels",
+    "memory", "small", "distilled",
+)  # fmt: skip
+"""The folders in `WORK` that an adaptation makes anew among the project's artifacts."""
 
 
 def upgrade_result(result: Path) -> None:
@@ -41,6 +47,13 @@ def upgrade_result(result: Path) -> None:
             if (work / name).exists() and not place.exists():
                 place.parent.mkdir(parents=True, exist_ok=True)
                 (work / name).rename(place)
+
+
+def remove_replaced(result: Path) -> None:
+    """Delete the files that `upgrade_result` has left, once a later adaptation has delivered its models."""
+    for name in REPLACED:
+        if (folder := result / WORK / name).is_dir():
+            shutil.rmtree(folder)
 
 
 def _note_videos(work: Path) -> None:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from crossfade.core.files import read_json
+from crossfade.core.migrations.results import remove_replaced
 from crossfade.data.dataset import fitted_size
 from crossfade.data.labels_apart import labeled_elsewhere
 from crossfade.datasets.footage.index import SELECTION
@@ -115,6 +116,7 @@ def deliver(
         write_history(out, new, as_inputs(located.labeled.values()))
         keep_previous(out, new)
         mark_taught(out / ANSWERS, used)  # before the exchange, after which nothing may fail
+    remove_replaced(out)
     log_findings(project, findings)
     held_out = {each.name: (each.shares.before or 0.0, each.shares.after) for each in changes.classes}
     return Adapted(
