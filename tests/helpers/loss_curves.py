@@ -15,6 +15,7 @@ import yaml
 from helpers.toy_network import TOY, ToyFrame, decide, toy_clip
 from helpers.versioned_results import stored
 
+from crossfade.core.migrations.params import upgraded_params
 from crossfade.core.versions import TRAINING
 from crossfade.core.yaml_files import parse
 from crossfade.data.label_space import load_label_space
@@ -39,24 +40,16 @@ EXPERIMENTS = ["street", *(name for name in experiment_names() if parse(experime
 
 
 def params_of(experiment: str) -> Params:
-    """An experiment; that of the default recipe has it under its presets' names, beside `frozen_recipes`."""
+    """An experiment; that of the default recipe has it under its presets' names, beside those of stored projects."""
     raw = parse(experiment_text(experiment))
     if experiment == "street_dinov2":
-        recipes = raw["recipes"] | frozen_recipes()
+        recipes = raw["recipes"]
+        for name in ("detail_stcl", "detail_source"):
+            recipes[name] = {"preset": name, "network": "dinov2_small", "training": {"crop": [144, 192]}}
         recipes["tuned_mean_teacher"] = recipes.pop("adapted") | {"control": "tuned_source"}
         recipes["tuned_source"] = recipes.pop("control")
-        raw["recipes"] = recipes
+        raw = upgraded_params(raw)
     return check_params(yaml.safe_dump(raw, sort_keys=False))
-
-
-def frozen_recipes() -> dict[str, dict]:
-    """STCL on a frozen encoder and its control, as stored projects have them."""
-    for_gpu = check_params(experiment_text("viper_cityscapes_dinov2")).recipes
-    methods = {name: for_gpu[name].method.model_dump(mode="json") for name in ("detail_stcl", "detail_source")}
-    methods["detail_stcl"] |= {"whole_frames": 1.0, "self_training": 0.0, "alignment": {"kind": "off"}}
-    rates = {"lr": 1e-3, "encoder_multiplier": 0.01, "head_multiplier": 1.0, "warmup": 10}
-    training = {"crop": [144, 192], "keep_aspect": True, "optimizer": {"name": "muon", "frozen_stride": 0, **rates}}
-    return {name: {"network": "dinov2_small", "method": each, "training": training} for name, each in methods.items()}
 
 
 def trained_recipes(params: Params) -> dict[str, str]:

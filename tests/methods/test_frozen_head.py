@@ -11,7 +11,6 @@ from helpers.toy_towns import TOWNS
 from helpers.toy_video import CLASSES, scene, video_on_disk
 
 from crossfade.core.errors import DownloadError, UserError
-from crossfade.core.files import read_json
 from crossfade.data.dataset import ClipDataset
 from crossfade.methods import build_method
 from crossfade.models.checkpoint_io import load_model
@@ -23,7 +22,7 @@ from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.config.schema import check_params, read_params
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.train import train_recipe
-from crossfade.pipeline.workspace import LEFT_OUT, Workspace
+from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer
@@ -96,17 +95,16 @@ def test_a_project_adds_a_memory_to_the_head_unless_it_has_photos(tmp_path, monk
         assert check_params(experiment({"start": str(folder)})).networks["frozen"].temporal.kind == "none"
 
 
-def test_without_a_connection_an_optional_network_is_left_out(tmp_path, monkeypatch):
+def test_without_a_connection_the_training_is_an_error(tmp_path, monkeypatch):
     def offline(*_, **__):
         raise DownloadError("there is no connection")
 
     monkeypatch.setattr(encoder_weights, "_download_weights", offline)
-    network = {"kind": "frozen_vit", "pretraining": {"name": "frozen_head"}, "optional": True}
+    network = {"kind": "frozen_vit", "pretraining": {"name": "frozen_head"}}
     (tmp_path / "params.yaml").write_text(experiment(network))
     workspace, params = Workspace(tmp_path), read_params(tmp_path / "params.yaml")
-    folder = train_recipe(workspace, params, "town", "dinov2_head", 0, Runtime(device="cpu"))
-    assert read_json(folder / LEFT_OUT) == {"reason": "'frozen' cannot be downloaded"}
-    assert "'frozen' cannot be downloaded" in score(workspace, params, "town", "dinov2_head", 0)
+    with pytest.raises(DownloadError, match="there is no connection"):
+        train_recipe(workspace, params, "town", "dinov2_head", 0, Runtime(device="cpu"))
 
 
 def test_only_a_frozen_transformer_is_pretrained_on_cached_features():

@@ -9,10 +9,9 @@ from helpers.toy_network import CLASSES, ToyFrame, toy_clip, toy_video
 
 from crossfade.data.clip import ClipNeeds
 from crossfade.data.transforms.photometric import CAFFE_MEAN_RGB, NO_PHOTOMETRIC, wrapped
-from crossfade.methods import build_method, method_config
+from crossfade.methods import build_method
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
-from crossfade.pipeline.config.presets import preset
 
 pytestmark = pytest.mark.medium
 
@@ -125,10 +124,9 @@ def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
             assert terms == expected_terms | beside, recipe
 
 
-def test_the_curve_named_detail_stcl_is_that_of_its_preset(trained):
+def test_the_curve_named_detail_stcl_is_that_of_whole_frames(trained):
     curves, params = json.loads(FILE.read_text("utf-8")), params_of("street_dinov2")
     assert [experiment for experiment, known in curves.items() if "detail_stcl" in known] == ["street_dinov2"]
-    assert params.recipe("detail_stcl").method == method_config(preset("recipes", "detail_stcl")["method"])
     assert trained(*setting(params, "detail_stcl"))[1] == {"target_fused", "whole_frames"}
 
 

@@ -1,4 +1,4 @@
-"""Training the network with a detail branch: in the trainer, and as the recipes of a project."""
+"""Training the network with a detail branch: in the trainer, and as the recipes of a stored project."""
 
 import shutil
 from dataclasses import replace
@@ -11,7 +11,9 @@ from helpers.toy_towns import TOWNS
 from helpers.toy_video import CLASSES, video_on_disk
 
 from crossfade.core.errors import UserError
+from crossfade.core.migrations.params import PRESETS, upgraded_params
 from crossfade.core.results import checksums
+from crossfade.core.yaml_files import parse
 from crossfade.data.dataset import ClipDataset
 from crossfade.methods import build_method, method_config
 from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
@@ -21,7 +23,6 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frozen.precision import FastestProducts, Precision
 from crossfade.models.weight_files import module_hash
-from crossfade.pipeline.config.presets import preset
 from crossfade.pipeline.config.schema import check_params, read_params
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.label import label
@@ -35,7 +36,8 @@ pytestmark = pytest.mark.slow
 
 TINY = {"encoder": "test_vit", "pretrained": False, "channels": 16}
 SHORT = {"steps": 2, "batch": 2, "crop": [32, 32]}
-RECIPE = preset("recipes", "detail_stcl")
+STORED = parse(PRESETS.read_text("utf-8"))["recipes"]
+RECIPE = STORED["detail_stcl"]
 
 
 def network(**options):
@@ -106,7 +108,7 @@ def experiment(network, recipe, **more):
         "recipes": {"own": {"network": "fine", "training": SHORT, **recipe}},
         "continued": {} if "temporal" in recipe else {"fast": memory},
     }
-    return yaml.safe_dump(TOWNS | sections)
+    return yaml.safe_dump(upgraded_params(TOWNS | sections))
 
 
 @pytest.mark.parametrize(
@@ -153,6 +155,6 @@ def test_a_mistake_in_a_networks_own_pretraining_is_located():
 @pytest.mark.parametrize("pixels", [0, 300])
 def test_frames_without_an_object_or_with_a_small_one_have_a_fair_chance(recipe, pixels):
     objects, area = np.array([5000] * 60 + [pixels] * 140), 480 * 640
-    config = RareClassConfig(**preset("recipes", recipe)["method"]["rare_classes"])
+    config = RareClassConfig(**STORED[recipe]["method"]["rare_classes"])
     weights = rare_class_weights(np.stack([area - objects, objects], 1), area, config)
     assert (weights[60:].sum(), weights.sum()) == pytest.approx((0.35, 1.0), abs=0.001)
