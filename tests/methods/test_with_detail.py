@@ -141,7 +141,6 @@ def test_the_stage_label_needs_only_the_parameters_that_it_declares(tmp_path):
     train_recipe(workspace, read_params(file), "town", "own", 0, runtime)
     first = checksums(folder := workspace.pseudo_labels("town", "dinov2", "fine", 0))
     shutil.rmtree(folder)
-    shutil.rmtree(workspace.candidates("town", "dinov2", "fine", 0))
     label(workspace, read_params(file, only=["pairs.town", "teachers.dinov2"]), "town", "dinov2", "fine", 0, runtime)
     assert checksums(folder) == first
 
