@@ -154,7 +154,8 @@ def evaluate(options: argparse.Namespace) -> None:
     """Score a recipe's model on the target's evaluation split."""
     from crossfade.pipeline.evaluate import score
 
-    params, keep = _params(options), restore_outputs(options.device)
+    params = _params(options, "recipes", "continued")  # DVC watches the recipe through its model
+    keep = restore_outputs(options.device)
     print(score(Workspace(), params, options.pair, options.recipe, options.seed, options.device, keep))
 
 
@@ -207,8 +208,10 @@ def _runtime(options: argparse.Namespace) -> "Runtime":
     )
 
 
-def _params(options: argparse.Namespace) -> "Params":
+def _params(options: argparse.Namespace, *undeclared: str) -> "Params":
     """Validate params.yaml, and return what dvc.yaml declares of it, so that no stage reads what DVC does not watch.
+
+    The sections `undeclared` are returned, too.
 
     Raises:
         UserError: the file is not valid, or it lacks an entry that an option names; or something has changed that DVC
@@ -218,7 +221,8 @@ def _params(options: argparse.Namespace) -> "Params":
     from crossfade.pipeline.unrecorded_results import remove_recorded
     from crossfade.pipeline.versions import update_versions
 
-    params = read_params(only=declared_keys())
+    declared = declared_keys()
+    params = read_params(only=None if declared is None else [*declared, *undeclared])
     remove_recorded(Workspace())
     if update_versions(Workspace()) and running_stage() is not None:
         raise UserError(

@@ -17,6 +17,6 @@ def warn_of_laptop_budget(root: Path) -> None:
     for name, network in Workspace(root).written("networks").items():
         if isinstance(network, dict) and network.get("preset") == FOR_LAPTOPS:
             _log.warning(
-                "the network '%s' of %s is a laptop's, so a GPU too trains a small encoder on few frames: for a GPU's "
-                "recipe, make the project with crossfade init --budget gpu", name, FILE,
+                "the network '%s' of %s was planned for a laptop, so a GPU too trains a small encoder on few frames: "
+                "for a GPU's recipe, make the project with crossfade init --budget gpu", name, FILE,
             )  # fmt: skip
