@@ -16,12 +16,13 @@ from statistics import mean
 
 from benchmarks.domain_sets import add_arguments, find_sets
 from benchmarks.pairs import PAIRS
-from benchmarks.rows.table import ROWS, STUDENTS_OF, result
-from benchmarks.rows.trial import DEFAULT_MINUTES, Result, Trial
+from benchmarks.rows.table import OF_DEFAULT_STUDENT, ROWS, result
+from benchmarks.rows.trial import Result, Trial
 from benchmarks.tables import print_table, spread
 from crossfade.cli.command import run
 from crossfade.core.errors import UserError
-from crossfade.pipeline.config.students import BUDGETS, STUDENTS
+from crossfade.pipeline.adaptation.given import DEFAULT_MINUTES
+from crossfade.pipeline.config.students import BUDGETS, STUDENTS, TUNED
 
 SCORES = {"miou": "mIoU", "moving": "what moves", "tc": "TC", "boundary_iou": "boundary IoU"}
 
@@ -34,7 +35,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--seeds", nargs="+", type=int, default=[0])
     length = parser.add_mutually_exclusive_group()
     length.add_argument("--minutes", nargs="+", type=float, default=[DEFAULT_MINUTES], help="as in `adapt`")
-    length.add_argument("--steps", type=int, help="of `adapt`, which otherwise limits those of lite0 by the clock")
+    length.add_argument("--steps", type=int, help="as in `adapt`")
     parser.add_argument("--budget", choices=BUDGETS, default=BUDGETS[0], help="of `adapt`, whatever the device")
     parser.add_argument("--student", choices=STUDENTS, help="of `adapt`, in place of its default")
     parser.add_argument("--tune", action="store_true", help="score the first halves, to choose settings")
@@ -42,9 +43,8 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--before", type=Path, help="a checkout of an earlier version, for the row of that name")
     options = parser.parse_args(words)
     for row in options.rows:
-        if row in STUDENTS_OF and options.student not in STUDENTS_OF[row]:
-            advice = "remove --student" if None in STUDENTS_OF[row] else f"give --student {STUDENTS_OF[row][0]}"
-            raise UserError(f"this student does not have the row {row}: {advice}, or choose other --rows")
+        if row in OF_DEFAULT_STUDENT and options.student not in (None, TUNED):
+            raise UserError(f"this student does not have the row {row}: remove --student, or choose other --rows")
     options.work = options.work.absolute()
     sets = find_sets(options)
     for name in options.pairs:

@@ -15,7 +15,6 @@ import numpy as np
 from PIL import Image
 
 import crossfade as cf
-from benchmarks.rows.retraining import train_supervised
 from crossfade.cli.command import run
 from crossfade.core.files import atomic_folder, write_png
 from crossfade.data.label_space import load_label_space
@@ -29,7 +28,8 @@ VIDEOS = ("car-detection.mp4", "one-by-one-person-detection.mp4")
 CLASSES = {"background": (), "person": ("person", "rider"), "car": ("car",)}
 """Each class with the renderer's classes that it covers."""
 COLORS = np.array([(0, 0, 0), (0, 220, 90), (255, 60, 200)], np.uint8)
-TITLES = {"control": "trained in the simulator", "adapted": "adapted to the footage, without labels"}
+TITLES = {"source": "trained in the simulator", "adapted": "adapted to the footage, without labels"}
+"""The models of the result, of which the first is the control."""
 STREETS, SIZE, HEIGHT = 120, (288, 512), 216
 
 
@@ -66,9 +66,8 @@ def train(videos: Path, work: Path) -> None:
         render_source(work / "sim")
     if not (work / "halves").exists():
         halve(videos, work / "halves")
-    if not (work / "control").exists():
+    if not (work / "adapted/models").exists():
         cf.adapt(work / "halves/first", source=work / "sim", out=work / "adapted")
-        train_supervised(work / "adapted", work / "control", seed=0)
 
 
 def busiest(video: Path) -> np.ndarray:
@@ -81,7 +80,7 @@ def busiest(video: Path) -> np.ndarray:
 
 def draw(work: Path) -> np.ndarray:
     """Draw a row for each video: a frame of the source with its labels, and a real one with the masks of each model."""
-    models, rows = {title: cf.load_model(work / name) for name, title in TITLES.items()}, []
+    models, rows = {title: cf.load_model(work / "adapted/models" / name) for name, title in TITLES.items()}, []
 
     def painted(image: np.ndarray, labels: np.ndarray) -> np.ndarray:
         return overlay(image, labels, COLORS, 0.55, [*CLASSES])

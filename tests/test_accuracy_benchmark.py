@@ -1,29 +1,22 @@
 """The rows of `python -m benchmarks.accuracy`, with tiny networks on a few frames."""
 
-import runpy
 import shutil
-import sys
-from collections import defaultdict
-from copy import deepcopy
 from pathlib import Path
-from unittest.mock import Mock
 
 import numpy as np
 import pytest
 from helpers.quick_adaptation import make_quick, pan
-from helpers.small_adaptation import make_distilled_small, small_model, small_presets
+from helpers.small_adaptation import part
 
 import crossfade as cf
 from benchmarks import accuracy, domain_sets
-from benchmarks.rows import distilling, forgetting, retraining, trial, zero_shot
+from benchmarks.ablations import rules, vote
+from benchmarks.rows import distilling, retraining, trial, zero_shot
 from crossfade.cli.main import main as crossfade
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_json, write_json, write_png
 from crossfade.media.images import read_label
-from crossfade.models.frozen.features import VARIABLE
 from crossfade.models.weight_files import module_hash
-from crossfade.pipeline.adaptation import settings
-from crossfade.pipeline.config.students import ON_GPU, STUDENTS, TUNED
 from crossfade.teachers.encoded import build_network
 
 pytestmark = pytest.mark.slow
@@ -41,7 +34,6 @@ def in_this_process(checkout, *words):
 def sets(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     make_quick(monkeypatch)
-    make_distilled_small(monkeypatch)
     monkeypatch.setattr(trial, "run_crossfade", in_this_process)
     clips = [(f"sets/cctv/images/{name}/", f"sets/cctv/labels/{name}/") for name in "ab"]
     clips += [(f"camvid/train/{name}_", f"camvid/trainannot/{name}_") for name in ("0016E5", "0001TP")]
@@ -52,6 +44,12 @@ def sets(tmp_path, monkeypatch):
     Path("sets/cctv/classes.txt").write_text("water\nboat\n")
 
 
+@pytest.fixture
+def belt(monkeypatch):
+    monkeypatch.setattr(domain_sets, "BELT", {"belt_sim": (False, 4, 1), "belt_real": (True, 1, 24)})
+    return ["--work", "work", "--pairs", "belt"]
+
+
 def measure(words):
     assert accuracy.main([*DATA, *words.split()]) == 0
 
@@ -60,24 +58,30 @@ def result(title):
     return read_json(Path(f"work/{title}-0.json"))
 
 
-def test_variants_of_the_distilled_model_share_pseudo_labels_and_are_scored_on_other_scenes(monkeypatch, capsys):
-    other = distilling.Variant(recipe={"method": {"weight": 0.1}}, network={"channels": 16})
-    monkeypatch.setitem(distilling.VARIANTS, "distilled16", other)
-    measure("--pairs cctv_half --rows distilled4 --unseen")
-    assert "| distilled4, on other_cctv |" in capsys.readouterr().out
+def weights(folder):
+    return module_hash(cf.load_model(folder).network)
+
+
+def test_a_variant_of_the_distilled_model_is_scored_on_other_scenes(monkeypatch, capsys):
+    monkeypatch.setitem(distilling.VARIANTS, "distilled_v3_large", {"network": {"channels": 16}})
+    measure("--pairs cctv_half --rows distilled_v3_large --unseen")
+    assert "| distilled_v3_large, on other_cctv |" in capsys.readouterr().out
     assert [clip.name for clip in Path("work/frames/cctv_half").iterdir()] == ["a"]
-    assert result("cctv_half-distilled4-on-other_cctv")["iou"] != result("cctv_half-distilled4")["iou"]
-    labels = {file: file.stat().st_mtime_ns for file in Path("work/labels").rglob("*.png")}
-    assert len(labels) == result("cctv_half-distilled4")["frames"]
-    measure("--pairs cctv_half --rows distilled16")
-    assert labels == {file: file.stat().st_mtime_ns for file in Path("work/labels").rglob("*.png")}
-    assert result("cctv_half-distilled4")["steps"] == 4 * result("cctv_half-distilled16")["steps"]
-    assert cf.load_model("work/models/cctv_half-distilled16-0").config.frame.channels == 16
+    assert [*Path("work/masks/cctv_half-distilled_v3_large-on-other_cctv-0").rglob("*.png")]
+    assert cf.load_model("work/models/cctv_half-distilled_v3_large-0").config.frame.channels == 16
     first = Path("work/models/cctv_half-distilled-0")
-    distilling.train_variant(first, Path("same"), 0, distilling.Variant(), Path("labels"))
-    assert module_hash(cf.load_model("same").network) == module_hash(cf.load_model(first / "models/distilled").network)
-    distilling.train_variant(first, Path("pasted"), 0, distilling.VARIANTS["distilled_pasted"], Path("labels"))
-    assert module_hash(cf.load_model("pasted").network) != module_hash(cf.load_model("same").network)
+    for name, changes in {"same": {}, "varied": distilling.VARIANTS["distilled_varied"]}.items():
+        retraining.train_edited(first, Path(name), "distilled", {"continued": {"distilled": changes}})
+    assert weights("same") == weights(first / "models/distilled") != weights("varied")
+
+
+def test_the_memory_and_the_clicks_are_added_to_copies_of_the_result(monkeypatch):
+    monkeypatch.setattr("benchmarks.rows.table.ANSWERS", 2)
+    measure("--pairs cctv_half --rows memory clicks")
+    assert "tc" in result("cctv_half-memory")
+    assert cf.load_model("work/models/cctv_half-memory-0/models/memory").network.memory is not None
+    assert Path("work/models/cctv_half-clicks-0/answers.json").is_file()
+    assert not Path("work/models/cctv_half-adapted-0/models/memory").exists()
 
 
 def test_stored_masks_get_the_scores_of_video_without_a_model():
@@ -91,43 +95,36 @@ def test_stored_masks_get_the_scores_of_video_without_a_model():
     assert result("cctv-adapted")["tc"] > 90 > 40 > result("cctv-distilled")["tc"]
 
 
-def test_the_belt_is_rendered_and_adapted_to_under_other_names(monkeypatch):
-    monkeypatch.setattr(domain_sets, "BELT", {"belt_sim": (False, 4, 1), "belt_real": (True, 1, 16)})
-    assert accuracy.main(["--work", "work", "--pairs", "belt", "--rows", "shuffled", "--student", "dinov2-small"]) == 0
+def test_the_belt_is_rendered_and_adapted_to_under_other_names(belt):
+    assert accuracy.main([*belt, "--rows", "shuffled", "--student", "dinov2-small"]) == 0
     found, model = result("belt-shuffled-dinov2-small"), cf.load_model("work/models/belt-shuffled-dinov2-small-0")
     assert found["moving"] == pytest.approx(np.mean([iou for iou in found["iou"][1:] if iou is not None]))
     assert model.config.frame.kind == "frozen_vit"
     assert model.classes.index("conveyor") > 0
 
 
-def test_each_way_to_use_video_trains_another_model_from_the_same_student(monkeypatch):
-    monkeypatch.setattr(domain_sets, "BELT", {"belt_sim": (False, 4, 1), "belt_real": (True, 1, 24)})
-    ways = ["warped", "stcl", "clips", "aligned"]
-    assert accuracy.main(["--work", "work", "--pairs", "belt", "--rows", *ways]) == 0
-    models = {way: cf.load_model(f"work/models/belt-{way}-0") for way in ways}
-    assert len({module_hash(model.network) for model in models.values()}) == len(ways)
-    assert [way for way, model in models.items() if model.network.past] == ["clips"]
+def test_each_way_to_retrain_a_result_gives_another_model(belt):
+    rows = ["warped", "stcl", "clips", "aligned", "tuned1"]
+    assert accuracy.main([*belt, "--rows", "control", *rows]) == 0
+    adapted, folders = Path("work/models/belt-adapted-0"), {row: f"work/models/belt-{row}-0" for row in rows}
+    assert weights(adapted / "models/source") == weights(part(adapted, "control"))
+    assert "miou" in result("belt-control")
+    assert len({*map(weights, [adapted, adapted / "models/source", *folders.values()])}) == 2 + len(rows)
+    assert [row for row in rows if cf.load_model(folders[row]).network.past] == ["clips"]
+    for way in ("no_time", "no_renewal"):  # a vote of untrained students may leave them nothing to change
+        with retraining.edited(adapted, retraining.WAYS[way]) as project:
+            assert project.params != cf.read_params(adapted / "params.yaml")
 
 
-def test_the_control_of_the_budget_gpu_gets_all_steps_after_the_pretraining(monkeypatch):
-    monkeypatch.setattr(domain_sets, "BELT", {"belt_sim": (False, 4, 1), "belt_real": (True, 1, 16)})
-    presets = small_presets()
-    presets["adapt"]["gpu"] = {}
-    monkeypatch.setattr(settings, "read_presets", lambda: deepcopy(presets))
-    small = STUDENTS[TUNED]._replace(recipe=ON_GPU[TUNED].recipe)
-    monkeypatch.setitem(ON_GPU, TUNED, small)
-    monkeypatch.setattr(retraining, "Trainer", trainers := Mock(wraps=retraining.Trainer))
-    assert accuracy.main(["--work", "work", "--pairs", "belt", "--rows", "control", "--budget", "gpu"]) == 0
-    training, runtime = trainers.call_args.args
-    assert (training.steps, training.batch, runtime.device) == (2 + 2, 8, None)
-    assert "miou" in result("belt-control-gpu")
-
-
-def test_next_week_goes_on_with_the_other_cameras():
-    measure("--pairs cctv_half --rows next_week")
-    read = Path("work/models/cctv_half-next_week-0/.work/paths.yaml").read_text()
-    assert "frames/cctv_half/a" in read
-    assert "frames/other_cctv/b" in read
+def test_the_ablations_read_the_result_of_the_row_adapted(belt, capsys):
+    with pytest.raises(UserError, match="belt-adapted-0 is missing"):
+        vote.main(belt)
+    assert accuracy.main([*belt, "--rows", "adapted"]) == 0
+    capsys.readouterr()
+    assert vote.main(belt) == 0
+    assert "| recolored | best candidate | by consistency |" in capsys.readouterr().out
+    assert rules.main([*belt, "--rows", "centering: 0"]) == 0
+    assert "| centering: 0 |" in capsys.readouterr().out
 
 
 def test_siglip_reads_each_clip_without_an_adaptation(monkeypatch):
@@ -142,9 +139,10 @@ def test_siglip_reads_each_clip_without_an_adaptation(monkeypatch):
     assert not Path("work/models").exists()
 
 
-def test_a_street_model_learns_from_picked_frames_and_has_a_teacher(capsys):
-    measure("--pairs street_day --rows teacher picked4 control")
-    assert len([*Path("work/labels/street_day-picked4-0").rglob("*.png")]) == 4
+def test_a_street_model_learns_from_labeled_frames_and_rendered_streets_and_has_a_teacher(capsys):
+    measure("--pairs street_day --rows teacher labels4 control")
+    assert len([*Path("work/labels/street_day-labels4-0").rglob("*.png")]) == 4
+    assert part("work/models/street_day-adapted-0", "source").is_dir()
     assert len(result("street_day-teacher")["iou"]) == 11
     assert "These rows do not apply to street_day: control." in capsys.readouterr().out
 
@@ -160,13 +158,6 @@ def test_the_masks_of_street_models_are_scored_in_the_classes_of_camvid(monkeypa
     assert result("street_dusk-street-lite0")["miou"] == result("street_dusk-street-lite0")["boundary_iou"] == 100
 
 
-def test_each_part_against_forgetting_changes_the_model(monkeypatch):
-    monkeypatch.setattr(cf, "load_model", small_model)
-    measure(f"--pairs street_clip --steps 4 --rows {' '.join(forgetting.PARTS)}")
-    hashes = {read_json(file)["weights"]["sha256"] for file in Path("work/models").glob("*/model.json")}
-    assert len(hashes) == len(forgetting.PARTS)
-
-
 @pytest.mark.parametrize(
     ("words", "message"),
     [
@@ -178,34 +169,3 @@ def test_each_part_against_forgetting_changes_the_model(monkeypatch):
 def test_what_cannot_be_measured_is_refused(words, message):
     with pytest.raises(UserError, match=message):
         measure(words)
-
-
-@pytest.mark.parametrize(
-    ("command", "title"),
-    [
-        ("adapt --drives 0001TP --seeds 2 --steps 7", "street_dusk-teacher-on-carla_drive-7steps-2"),
-        ("adapt_parts --students whole", "street_clip-no_interpolation-0"),
-        ("adapt_labels --variants picked --seed 1", "street_day-picked4-300steps-1"),
-        ("baselines", "crops_by_names-siglip-0"),
-        ("domains --students lite0 --tune --before earlier", "drive-shuffled-lite0-300steps-tune-2"),
-        ("next_week --set davis", "davis_half-next_week-on-other_davis-0"),
-    ],
-)
-def test_a_released_command_runs_its_rows(command, title, monkeypatch, capsys):
-    def noted(each, row):
-        titles.append(each.title(row))
-        return {"miou": 1.0, "iou": []}
-
-    titles, (name, *words) = [], command.split()
-    write_json(Path("earlier/cctv-given-lite0-0.json"), {"student": {"miou": 12.3}})
-    monkeypatch.setenv(VARIABLE, "features")
-    monkeypatch.setattr(accuracy, "result", noted)
-    monkeypatch.setattr(accuracy, "find_sets", lambda options: defaultdict(lambda: domain_sets.LabeledSet([], [])))
-    monkeypatch.setattr(trial.Trial, "write_sheets", lambda self, rows: None)
-    monkeypatch.setattr(sys, "argv", [name, *DATA, *words])
-    with pytest.raises(SystemExit, match=r"^0$"):
-        runpy.run_module(f"benchmarks.{name}", run_name="__main__")
-    assert title in titles
-    said = capsys.readouterr()
-    assert "python -m benchmarks.accuracy --pairs" in said.err
-    assert ("| 12.3 |" in said.out) == ("--before" in words)

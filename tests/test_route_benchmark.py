@@ -14,8 +14,9 @@ REPRO = """
 from pathlib import Path
 for stage in ("download@source", "download@target", "adapt@own-distilled-0"):
     print(f"Running stage '{stage}':")
-Path("artifacts/scores/own/distilled").mkdir(parents=True)
-Path("artifacts/scores/own/distilled/seed-0.json").write_text('{"miou": 0.5}')
+for recipe in ("distilled", "detail_source"):
+    Path(f"artifacts/scores/own/{recipe}").mkdir(parents=True)
+    Path(f"artifacts/scores/own/{recipe}/seed-0.json").write_text('{"miou": 0.5}')
 """
 
 
@@ -45,7 +46,7 @@ def test_its_commands_are_those_of_the_readme():
 def test_stages_of_one_kind_are_timed_together_and_only_the_second_half_has_labels(tmp_path, frames):
     result = measure(frames, frames, checkout(tmp_path / "checkout", REPRO), tmp_path / "route")
     assert [*result["seconds"]] == ["init", "DVC's start", "download", "adapt", "export"]
-    assert result["scores"] == {"distilled": {"miou": 0.5}}
+    assert result["scores"] == {"control": {"miou": 0.5}, "distilled": {"miou": 0.5}}
     assert sorted(file.name for file in (tmp_path / "route/annotations/clip").iterdir()) == ["2.png", "3.png"]
 
 

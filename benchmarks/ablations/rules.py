@@ -2,17 +2,16 @@
 
     python -m benchmarks.ablations.rules --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER
 
-Each teacher is fitted to the first half of a set as in `crossfade adapt`, and its head is scored on frames of the
-second half. The features are cached, so a fit takes under a minute. Several processes may share `--work` if they have
-other `--cases`.
+It takes the teachers' options and their cached features from the results that `benchmarks.accuracy` has left in the
+work folder. Each head is scored on frames of the second half. Several processes may share `--work` if they have other
+`--pairs`.
 """
 
 import argparse
-import os
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import cached_property, partial
+from functools import partial
 from pathlib import Path
 from statistics import mean
 from tempfile import TemporaryDirectory
@@ -23,23 +22,18 @@ import torch
 from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.drives import as_domain
 from benchmarks.pairs import PAIRS
+from benchmarks.rows.retraining import open_result
+from benchmarks.rows.trial import adapted_result
 from benchmarks.tables import kept, print_table
 from crossfade.cli.command import run
 from crossfade.core.spacing import spread_evenly
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.rest import rest_class
-from crossfade.datasets.footage.files import open_videos
-from crossfade.media.video.sizes import usual_shape
 from crossfade.models.frame.base import best_classes, upsample
-from crossfade.models.frozen.features import VARIABLE
-from crossfade.pipeline.adaptation.config import updated
-from crossfade.pipeline.adaptation.settings import Given, resolve
-from crossfade.pipeline.adaptation.start import Start
-from crossfade.pipeline.adaptation.steps import Work
-from crossfade.pipeline.config.students import FROZEN
-from crossfade.teachers.rules import Rules
+from crossfade.pipeline.adaptation.project import Project
+from crossfade.pipeline.config.presets import merged
+from crossfade.pipeline.config.students import TEACHER
 from crossfade.teachers.teach import fit_teacher, load_fitted
-from crossfade.training.config import Runtime
 
 CASES = (
     "xiph", "tabletop", "underwater", "aerial", "cables", "desk", "rooms", "dusk", "car_parts",
@@ -61,7 +55,7 @@ class Ablation:
 
 
 def _without(needs_source: bool = False, needs_background: bool = False, **values: Any) -> Ablation:
-    return Ablation({"rules": Rules(**values)}, 0, needs_source, needs_background)
+    return Ablation({"rules": values}, 0, needs_source, needs_background)
 
 
 ALL_RULES = "all rules"
@@ -84,37 +78,24 @@ ABLATIONS = {
 
 @dataclass(frozen=True)
 class Case:
-    """A target and its source, if it has one; `folder` keeps their frames and the scores."""
+    """A target and the project that has adapted to its first half; `folder` keeps the scores."""
 
     target: LabeledSet
-    source: LabeledSet | None
+    project: Project
     folder: Path
-
-    @cached_property
-    def work(self) -> Work:
-        """The first steps of an adaptation, up to its teacher."""
-        patterns = [*map(str, self.target.first_half.as_videos(self.folder / "frames"))]
-        source = self.source and self.source.as_source(self.folder / "source")
-        videos, _ = open_videos(patterns)
-        start = Start.of(None, {"classes": self.target.classes}, FROZEN, source, has_source=source is not None)
-        config = resolve(Given(patterns, start, usual_shape(each.size for each in videos.values()), source=source))
-        (self.folder / "work").mkdir(exist_ok=True)
-        work = Work(self.folder / "work", config, None, 0, Runtime(device="cpu", track=False))
-        work.prepare([*videos])
-        return work
 
     def miou(self, name: str) -> float | None:
         """Score an ablation; None if its rule does not apply."""
         ablation = ABLATIONS[name]
-        if ablation.needs_source and self.source is None:
+        if ablation.needs_source and self.project.pair.source is None:
             return None
         if ablation.needs_background and rest_class(self.target.classes) is None:
             return None
         return float(kept(self.folder / f"{name.replace(':', '')}.json", partial(self._score, ablation))["miou"])
 
     def _score(self, ablation: Ablation) -> dict[str, Any]:
-        pair, context = self.work.pair, self.work.context
-        config = updated(self.work.config.teacher, **ablation.options)
+        pair, context, planned = self.project.pair, self.project.context, self.project.params.teachers[TEACHER]
+        config = planned.model_validate(merged(planned.model_dump(exclude_unset=True), ablation.options))
         matrix = ConfusionMatrix(len(self.target.classes))
         with TemporaryDirectory() as folder:
             fit_teacher(config, pair.source, pair.target, None, context, Path(folder), ablation.seed)
@@ -129,17 +110,15 @@ class Case:
 def main(words: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser)
-    parser.add_argument("--cases", nargs="+", choices=PAIRS, default=CASES)
+    parser.add_argument("--pairs", nargs="+", choices=PAIRS, default=CASES)
     parser.add_argument("--rows", nargs="+", choices=ABLATIONS, default=[*ABLATIONS])
     options = parser.parse_args(words)
     sets, work = find_sets(options), options.work.absolute()
-    os.environ.setdefault(VARIABLE, str(work / "features"))
     columns = []
-    for name in options.cases:
-        pair = PAIRS[name]
-        case = Case(sets[pair.target], pair.source and sets[pair.source], work / "rules" / name)
+    for name in options.pairs:
+        case = Case(sets[PAIRS[name].target], open_result(adapted_result(work, name)), work / "rules" / name)
         columns.append({row: case.miou(row) for row in (ALL_RULES, *options.rows)})
-    print_table(["teacher", *options.cases, "mean"], [_row(row, columns) for row in columns[0]])
+    print_table(["teacher", *options.pairs, "mean"], [_row(row, columns) for row in columns[0]])
     return 0
 
 

@@ -21,23 +21,18 @@ import torch
 
 from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.pairs import PAIRS
-from benchmarks.rows.trial import DEFAULT_MINUTES, Trial
+from benchmarks.rows.retraining import open_result
+from benchmarks.rows.trial import adapted_result
 from benchmarks.tables import print_table
 from crossfade.cli.command import run
-from crossfade.core.errors import UserError
 from crossfade.data.clip import IGNORE
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.media.images import read_image, read_label
 from crossfade.media.thumbnails import thumbnail
 from crossfade.pipeline.adaptation.footage import thumbnail_of
-from crossfade.pipeline.adaptation.layout import WORK, ResultWorkspace
-from crossfade.pipeline.adaptation.params import NETWORK, PAIR, TEACHER
 from crossfade.pipeline.candidates import Labeling, find_disputes
-from crossfade.pipeline.config.presets import read_presets
-from crossfade.pipeline.config.schema import FILE, read_params
-from crossfade.pipeline.config.students import BUDGETS, STUDENTS
-from crossfade.pipeline.domain_pair import indexed_pair
+from crossfade.pipeline.config.students import ADAPTED, TEACHER
 from crossfade.teachers.answers.marks import pixel_at
 from crossfade.teachers.base import LabeledPoint
 from crossfade.teachers.vote.count import Vote
@@ -45,7 +40,6 @@ from crossfade.teachers.vote.disputes import Disputes
 from crossfade.teachers.vote.doubts import open_doubts
 from crossfade.training.config import Runtime
 
-CALIBRATED = {"prior_powers": read_presets()["adapt"]["tuned_student"]["teacher"]["vote"]["prior_powers"]}
 UNCALIBRATED = {"prior_powers": (0.0,), "false_likeness": -math.inf}
 ALONE = UNCALIBRATED | {"sure_likeness": math.inf, "time_decay": 0.0}
 DEFAULT = "and rejected regions"
@@ -54,23 +48,24 @@ WAYS = {
     "and regions": ALONE,
     "and kept regions": UNCALIBRATED | {"time_decay": 0.0},
     "and time": UNCALIBRATED,
-    "and calibration": UNCALIBRATED | CALIBRATED,
-    DEFAULT: CALIBRATED,
-    "likeness 0.55": CALIBRATED | {"min_likeness": 0.55},
-    "likeness 0.75": CALIBRATED | {"min_likeness": 0.75},
+    "and calibration": {"false_likeness": -math.inf},
+    DEFAULT: {},
+    "likeness 0.55": {"min_likeness": 0.55},
+    "likeness 0.75": {"min_likeness": 0.75},
 }
-"""What each way changes in the vote's options. The first ignores the regions."""
+"""What each way changes in the options of the result's vote. The first ignores the regions."""
 
 
 def scores(result: Path, frames: LabeledSet) -> dict[str, float]:
     """The mIoU in percent of each candidate and of each of the `WAYS`, in which no pixel stays unlabeled."""
-    work, params = ResultWorkspace(result / WORK), read_params(result / WORK / FILE)
-    labeling = Labeling(pair := indexed_pair(work, params, PAIR), params.teachers[TEACHER], TEACHER, NETWORK, 0)
+    project = open_result(result)
+    pair, network = project.pair, project.params.recipes[ADAPTED].network
+    labeling = Labeling(pair, project.params.teachers[TEACHER], TEACHER, network, project.seed)
     read, disputes, (places, _) = cache(labeling.stored.read), labeling.disputes(), labeling.frames
     truth = [resize_labels(ids, pair.target.size) for ids in _truth(pair.target, places, frames)]
 
     def vote_with(options: Mapping[str, object], regions: Disputes = disputes) -> Vote:
-        config = labeling.vote.model_copy(update=options | {"dispute": 1.0})
+        config = labeling.vote.model_copy(update=options)
         return Vote.of(config, read, places, regions, pair.class_pixels, pair.target.size)
 
     def miou(vote: Vote) -> float:
@@ -89,7 +84,7 @@ def scores(result: Path, frames: LabeledSet) -> dict[str, float]:
     doubts, answered = open_doubts(disputes, votes[DEFAULT]), found[DEFAULT]
     true_ids = ((each, int(truth[each.frame][pixel_at(each.point, pair.target.size)])) for each in doubts)
     if answers := [LabeledPoint(places[each.frame], *each.point, k) for each, k in true_ids if k != IGNORE]:
-        answered = miou(vote_with(CALIBRATED, find_disputes(labeling, Runtime(device="cpu"), answers)))
+        answered = miou(vote_with({}, find_disputes(labeling, Runtime(device="cpu"), answers)))
     return found | {"answered": answered, "doubts": len(doubts)}
 
 
@@ -106,14 +101,10 @@ def main(words: Sequence[str] | None = None) -> int:
     add_arguments(parser)
     with_source = [name for name, pair in PAIRS.items() if pair.source]
     parser.add_argument("--pairs", nargs="+", choices=with_source, default=with_source)
-    parser.add_argument("--student", choices=STUDENTS, help="as it was given to benchmarks.accuracy")
-    parser.set_defaults(steps=None, tune=False, budget=BUDGETS[0])
     options = parser.parse_args(words)
     sets, rows = find_sets(options), {}
     for name in options.pairs:
-        if not (result := Trial(name, 0, DEFAULT_MINUTES, sets, options).folder("models", "adapted")).is_dir():
-            raise UserError(f"{result} is missing: run python -m benchmarks.accuracy with this --work first")
-        rows[name] = scores(result.absolute(), sets[PAIRS[name].target].first_half)
+        rows[name] = scores(adapted_result(options.work, name), sets[PAIRS[name].target].first_half)
     for name, row in rows.items():
         sums = {way: sum(rows[other][way] for other in rows if other != name) for way in WAYS}
         row["left out"] = row[max(sums, key=sums.__getitem__)] if len(rows) > 1 else np.nan

@@ -8,8 +8,8 @@ import numpy as np
 from benchmarks.domain_sets import LabeledSet
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import resize_labels
+from crossfade.datasets.footage.config import CLIP_RATE
 from crossfade.media.images import read_label
-from crossfade.pipeline.adaptation.config import AdaptConfig
 from crossfade.teachers.answers.lesson import QUESTIONS_PER_FRAME, Lesson
 from crossfade.teachers.answers.questions import next_question
 
@@ -24,8 +24,7 @@ def true_labels(lesson: Lesson, frames: LabeledSet) -> list[np.ndarray]:
     label_of = {image.resolve(): label for image, label in frames.pairs}
     ids = np.full(256, IGNORE, np.uint8)
     ids[: len(frames.classes)] = [*map(lesson.taught().space.classes.index, frames.classes)]
-    rate = AdaptConfig.of_recipe(["frames"]).footage.rate
-    images = (sorted(Path(seen.video).iterdir())[round((seen.seconds or 0) * rate)] for seen in lesson.seen)
+    images = (sorted(Path(seen.video).iterdir())[round((seen.seconds or 0) * CLIP_RATE)] for seen in lesson.seen)
     labels = (label_of[image.resolve()] for image in images)
     return [ids[read_label(label.parent, label.name)] for label in labels]
 

@@ -1,106 +1,117 @@
-"""Train the source model of a result of `crossfade adapt` in other ways, for as many steps as it was adapted."""
+"""Train a recipe of a result of `crossfade adapt` again, in a copy of that project with an edited params.yaml."""
 
 import shutil
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from crossfade.pipeline.adaptation.config import updated
-from crossfade.pipeline.adaptation.params import NETWORK, PAIR, TEACHER
-
+from crossfade import Runtime, Workspace, read_params, train_recipe
+from crossfade.core.yaml_files import FILE, dump, parse, read_text
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import Domain
-from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
 from crossfade.datasets import prepare_data_set
 from crossfade.datasets.source_folder import source_config
-from crossfade.methods import build_method, method_config
-from crossfade.models.checkpoint_io import load_model, save_model
-from crossfade.pipeline.adaptation.footage import FOOTAGE
-from crossfade.pipeline.adaptation.layout import WORK, ResultWorkspace
-from crossfade.pipeline.config.presets import merged, preset
-from crossfade.pipeline.config.schema import FILE, Params, Recipe, read_params
-from crossfade.pipeline.config.students import ON_GPU, STUDENTS, TUNED, TUNED_CONTROL
-from crossfade.pipeline.domain_pair import DomainPair
-from crossfade.pipeline.fit import method_and_domains
-from crossfade.pipeline.index import index_pair
-from crossfade.pipeline.label import label
+from crossfade.pipeline.adaptation.project import Project
+from crossfade.pipeline.config.presets import merged, with_presets
+from crossfade.pipeline.config.students import ADAPTED, CONTROL, PAIR, TEACHER
+from crossfade.pipeline.fit import method_and_domains, train
 from crossfade.pipeline.run import Run
-from crossfade.teachers.label import propagate_labels, read_pseudo_labels
-from crossfade.training.config import Runtime
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer
 
-OVER_TIME: dict[str, dict[str, Any]] = {
-    "warped": {},
-    "no_time": {},
-    "stcl": {},
-    "clips": {"temporal": "fusion", "method": {"mixing": {"directions": ["S->S", "S->T", "T->S", "T->T"]}}},
-    "aligned": {"method": {"alignment": {"kind": "mmd", "spans": [1]}}},
+STCL = {
+    "name": "stcl",
+    "teacher": {"kind": "pseudo_labels", "name": TEACHER, "class_balance": 0.25, "deploy": "student"},
+    "labels": {"weighting": "none"},
+    "self_training": 1.0,
+    "alternate": True,
+    "source_weight": 0.0,
+    "rare_classes": {"temperature": 0.1, "uniform": 0.5},
+    "class_balance": 0.25,
+    "aux_weight": 0.5,
+    "dice_weight": 1.0,
+    "mixing": {"directions": ["S->S", "S->T"], "long_tail": 0},
+    "feature_blend": {"level": "off"},
+    "alignment": {"kind": "off"},
+    "color_transfer_probability": 0.0,
+    "augment": "by_domain",
+    "source_geometric": {"scale": [0.9, 1.4]},
+    "source_photometric": {
+        "brightness": 0.5, "contrast": 0.5, "saturation": 0.6, "gamma": 0.5, "noise": 0.02, "blur_sigma": [0.3, 1.2],
+    },
+    "mix_photometric": {
+        "brightness": 0.2, "contrast": 0.2, "saturation": 0.2, "hue": 0.02, "gamma": 0.1, "grayscale": 0.0, "blur": 0.0,
+        "noise": 0.0,
+    },
+    "batch_norm": {"statistics": "source", "student": "fixed"},
+}  # fmt: skip
+"""STCL's mixing of single frames, on the default's pseudo-labels."""
+ALL_DIRECTIONS = {"mixing": {"directions": ["S->S", "S->T", "T->S", "T->T"]}}
+WAYS: dict[str, dict[str, Any]] = {
+    "warped": {"teachers": {TEACHER: {"propagate": 2}}},
+    "no_time": {"teachers": {TEACHER: {"vote": {"time_decay": 0.0}}}},
+    "no_renewal": {"recipes": {ADAPTED: {"method": {"anchor": 1.0}}}},
+    "stcl": {"recipes": {ADAPTED: {"method": STCL}}},
+    "clips": {"recipes": {ADAPTED: {"method": merged(STCL, ALL_DIRECTIONS), "temporal": "fusion"}}},
+    "aligned": {"recipes": {ADAPTED: {"method": STCL | {"alignment": {"kind": "mmd", "spans": [1]}}}}},
 }
-"""The ways to use video, with what they change in the recipe. The first two change the pseudo-labels instead."""
-WAYS = OVER_TIME | {"no_renewal": {"method": {"anchor": 1.0}}}
-"""Those, and one that only the default student has."""
-WITH_STCL = ("stcl", "clips", "aligned")
-"""The ways in which STCL takes the place of the default student's method."""
-TUNED_RECIPES = STUDENTS[TUNED].recipe, ON_GPU[TUNED].recipe
-"""The default student's recipe with each budget."""
+"""What each of these rows changes in params.yaml."""
 
 
-def train_supervised(result: Path, out: Path, seed: int, frames: Path | None = None) -> None:
-    """Train on a folder of labeled `frames` alone, or else on the source, which gives the control."""
-    params, model = read_params(result / WORK / FILE), load_model(result / WORK / "pretrained")
-    domain = DomainPair(ResultWorkspace(result / WORK), PAIR, params.pairs[PAIR]).source
-    (recipe,) = params.recipes
-    control = preset("recipes", TUNED_CONTROL if recipe in TUNED_RECIPES else "detail_source")
-    space, config = domain.label_space, method_config(control["method"])
-    training = params.training_of(recipe)
-    optimizer = updated(training.optimizer, head_schedule=control["training"]["optimizer"].get("head_schedule"))
-    earlier = params.pretraining.training.steps if recipe in TUNED_RECIPES else 0  # of the recolored student
-    training = updated(training, steps=earlier + training.steps, optimizer=optimizer)
-    with TemporaryDirectory() as index:
-        if frames is not None:
-            prepare_data_set(updated(source_config([frames]), sequences=False), Path(index))
-            domain = Domain(Manifest.load(Path(index)), None, space, domain.size, domain.splits)
-        domains = Domains(domain, domain, tuple(count_classes(domain.manifest, domain.splits, space).tolist()))
-        method = build_method(config, model.network.train(), space.classes)
-        Trainer(training, Runtime(title=out.name)).fit(method, domains, 1000 + seed)
-    save_model(out, method.deployed(), model.config, space, model.size, steady=True)  # like the adapted model
+def open_result(result: Path) -> Project:
+    """Open the project in a result's folder, without MLflow."""
+    return Project(Workspace(result), read_params(result / FILE), Runtime(track=False))
 
 
-def train_over_time(result: Path, out: Path, seed: int, way: str) -> None:
-    """Adapt again, in a copy of the result, with one of the `WAYS`."""
-    with TemporaryDirectory() as copy:
-        work = ResultWorkspace(shutil.copytree(result / WORK, Path(copy, WORK)))
-        params, runtime = read_params(work.root / FILE), Runtime(title=out.name)
-        pair, labels = DomainPair(work, PAIR, params.pairs[PAIR]), work.pseudo_labels(PAIR, TEACHER, NETWORK, seed)
-        estimate_data_set(Manifest.load(work.data(FOOTAGE)), params.optical_flow[FOOTAGE], work.optical_flow(FOOTAGE))
-        index_pair(work, PAIR, pair.config, check_frames=False)
-        if way == "warped":
-            propagate_labels(read_pseudo_labels(pair.target, labels), 2, labels)
-        if way == "no_time":
-            teacher = params.teachers[TEACHER]
-            teachers = {TEACHER: updated(teacher, vote=updated(teacher.vote, time_decay=0.0))}
-            label(work, params.model_copy(update={"teachers": teachers}), PAIR, TEACHER, NETWORK, seed, runtime, False)
-        run = _adaptation(pair, params, seed, way)
-        method, domains = method_and_domains(run, trainer := Trainer(run.training, runtime))
-        trainer.fit(method, domains._replace(source=_as_clips(pair.source)) if method.network.past else domains, seed)
-        save_model(out, method.deployed(), run.model, pair.label_space, pair.config.size, **run.card(method))
+@contextmanager
+def edited(result: Path, changes: Mapping[str, Any]) -> Iterator[Project]:
+    """Copy a result without DVC's and MLflow's files, and merge `changes` into its params.yaml.
+
+    A method that they name takes the place of the recipe's, whose options it would not know.
+    """
+    sections = with_presets(parse(read_text(result / FILE)))
+    for name, recipe in changes.get("recipes", {}).items():
+        if "name" in recipe.get("method", ()):
+            del sections["recipes"][name]["method"]
+    with TemporaryDirectory(dir=result.absolute().parent) as folder:
+        shutil.copytree(result, folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("dvc.*", ".dvc", "ml*"))
+        Path(folder, FILE).write_text(dump(merged(sections, changes), sort_keys=False), encoding="utf-8")
+        yield open_result(Path(folder))
 
 
-def _adaptation(pair: DomainPair, params: Params, seed: int, way: str) -> Run:
-    """Describe a result's adaptation with the changes of a way, from the student that its own has started from."""
-    (name,) = params.recipes
-    options = params.recipe(name).model_dump(exclude_unset=True)
-    if way in WITH_STCL and name in TUNED_RECIPES:
-        # An encoder that learns has no cached features of whole frames, so crops take their place.
-        options["method"] = preset("recipes", "detail_stcl")["method"] | {"whole_frames": 0.0, "self_training": 1.0}
-    changed = params.model_copy(update={"recipes": {name: Recipe(**merged(options, WAYS[way]))}})
-    return replace(Run.adaptation(pair, changed, name, seed), start=Run.adaptation(pair, params, name, seed).start)
+def train_edited(result: Path, out: Path, recipe: str, changes: Mapping[str, Any]) -> None:
+    """Write to `out` the model that a recipe gives with some changes; only the stages that these concern run."""
+    with edited(result, changes) as project:
+        if project.params.recipe(recipe).temporal is None:
+            model = train_recipe(project.place, project.params, PAIR, recipe, project.seed, project.runtime)
+        else:
+            model = _train_on(project, recipe, _as_clips(project.pair.source))
+        shutil.copytree(model, out, dirs_exist_ok=True)
+
+
+def train_supervised(result: Path, out: Path, frames: Path) -> None:
+    """Write to `out` the model that the control gives with a folder of labeled `frames` in place of the source."""
+    with edited(result, {}) as project:
+        index, config = project.place.data("frames"), source_config([frames]).model_copy(update={"sequences": False})
+        prepare_data_set(config, index)
+        source = project.pair.source
+        labeled = Domain(Manifest.load(index), None, source.label_space, source.size, source.splits)
+        shutil.copytree(_train_on(project, CONTROL, labeled), out, dirs_exist_ok=True)
+
+
+def _train_on(project: Project, recipe: str, source: Domain) -> Path:
+    """Train a recipe on another source than its pair's, from the same start; return the model folder."""
+    run = Run.adaptation(project.pair, project.params, recipe, project.seed)
+    method, domains = method_and_domains(run, trainer := Trainer(run.training, project.runtime))
+    pixels = tuple(count_classes(source.manifest, source.splits, source.label_space).tolist())
+    return train(run, trainer, method, Domains(source, domains.target, pixels))
 
 
 def _as_clips(stills: Domain) -> Domain:
-    """Repeat each picture, as a clip in which nothing moves."""
+    """Repeat each picture, as a clip in which nothing moves: `adapt` keeps no video of its source."""
     videos = tuple(replace(video, frames=2 * video.frames) for video in stills.videos)
     return replace(stills, manifest=replace(stills.manifest, videos=videos), optical_flow=None, shards=None)

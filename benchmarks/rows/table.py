@@ -10,10 +10,9 @@ from pathlib import Path
 import numpy as np
 
 from benchmarks.pairs import Pair
-from benchmarks.rows.distilling import VARIANTS, train_variant
-from benchmarks.rows.forgetting import PARTS, train_without
+from benchmarks.rows.distilling import VARIANTS
 from benchmarks.rows.persons import answer_until, true_labels
-from benchmarks.rows.retraining import OVER_TIME, WAYS, train_over_time, train_supervised
+from benchmarks.rows.retraining import WAYS, train_edited, train_supervised
 from benchmarks.rows.strokes import fixes, strokes
 from benchmarks.rows.trial import Result, Trial
 from benchmarks.rows.unet import UNet
@@ -25,9 +24,8 @@ from crossfade.core.files import write_json, write_png
 from crossfade.core.spacing import spread_evenly
 from crossfade.media.images import read_image
 from crossfade.pipeline.adaptation.layout import model_folder
-from crossfade.pipeline.adaptation.pick import pick_frames
 from crossfade.pipeline.adaptation.teaching import open_lesson
-from crossfade.pipeline.config.students import WITH_DETAIL
+from crossfade.pipeline.config.students import ADAPTED, DISTILLED
 
 ANSWERS = 40
 BUNDLED = ("street-lite0", "street-dinov2", "street-dinov2-base")
@@ -95,11 +93,8 @@ def _clicks(trial: Trial, row: str) -> Result:
     return trial.adapt(row)
 
 
-def _with_labels(trial: Trial, row: str, count: int, picked: bool = False) -> Result:
+def _with_labels(trial: Trial, row: str, count: int) -> Result:
     folder, pairs = trial.folder("labels", row), trial.target.first_half.pairs
-    if picked:
-        images = {sorted(clip.iterdir())[k].resolve() for clip, k in pick_frames(_finished(trial), count)}
-        pairs = [pair for pair in pairs if pair[0].resolve() in images]
     generator = np.random.default_rng(trial.seed)
     for image, label in spread_evenly(sorted(pairs), count):
         ids = trial.target.read_ids(label)
@@ -125,23 +120,22 @@ def _write_warped(folder: Path, clip: list[tuple[Path, Path]], image: Path, ids:
             write_png(folder / file.parent.name / label.name, labels)
 
 
-def _next_week(trial: Trial, row: str) -> Result:
+def _added(trial: Trial, row: str, flag: str) -> Result:
     _copy_of_adapted(trial, row)
-    return replace(trial, unseen=trial.pair.unseen[0]).adapt(row, names=trial.target.classes)
+    return trial.adapt(row, flag)
 
 
-def _distilled(trial: Trial, row: str) -> Result:
-    _copy_of_adapted(trial, row)
-    return trial.adapt(row, "--distill")
+def _of_adapted(trial: Trial, row: str, which: str) -> Path:
+    return model_folder(_finished(replace(trial, unseen=None)), which)
 
 
-def _variant(trial: Trial, row: str) -> Result:
-    out, labels = trial.folder("models", row), trial.folder("labels", "distilled")
-    return train_variant(_finished(trial, "distilled"), out, trial.seed, VARIANTS[row], labels)
+def _of_own_result(trial: Trial, row: str) -> Path:
+    return model_folder(trial.folder("models", row), row)
 
 
-def _control(trial: Trial, row: str) -> None:
-    train_supervised(_finished(trial), trial.folder("models", row), trial.seed)
+def _variant(trial: Trial, row: str) -> None:
+    changes = {"continued": {DISTILLED: VARIANTS[row]}}
+    train_edited(_finished(trial, "distilled"), trial.folder("models", row), DISTILLED, changes)
 
 
 def _fine_tuned(trial: Trial, row: str, count: int | None = None) -> None:
@@ -149,19 +143,11 @@ def _fine_tuned(trial: Trial, row: str, count: int | None = None) -> None:
     for k, (image, label) in enumerate(spread_evenly(pairs, count or len(pairs))):
         write_png(frames / f"images/{k}.png", read_image(image.parent, image.name))
         write_png(frames / f"labels/{k}.png", trial.target.read_ids(label))
-    train_supervised(_finished(trial), trial.folder("models", row), trial.seed, frames)
+    train_supervised(_finished(trial), trial.folder("models", row), frames)
 
 
-def _plain(trial: Trial, row: str) -> None:
-    shutil.copytree(_finished(trial) / ".work/student", trial.folder("models", row), dirs_exist_ok=True)
-
-
-def _over_time(trial: Trial, row: str) -> None:
-    train_over_time(_finished(trial), trial.folder("models", row), trial.seed, row)
-
-
-def _without(trial: Trial, row: str) -> None:
-    train_without(row, trial.footage(), trial.folder("models", row), trial.seed, trial.options.steps)
+def _other_way(trial: Trial, row: str) -> None:
+    train_edited(_finished(trial), trial.folder("models", row), ADAPTED, WAYS[row])
 
 
 def _unet(trial: Trial, row: str) -> Result:
@@ -184,36 +170,33 @@ def _has_names(pair: Pair) -> bool:
     return not pair.is_street
 
 
+def _has_memory(pair: Pair) -> bool:
+    return pair.is_video and not pair.is_street
+
+
 ROWS = {
     "adapted": Row(Trial.adapt),
-    "control": Row(_control, _has_source),
+    "control": Row(None, _has_source, partial(_of_adapted, which="source")),
     "unet": Row(_unet, _has_source, None),
     "scenes": Row(_unet, _has_source, None),
     "siglip": Row(_siglip, _has_names, None),
     **dict.fromkeys(BUNDLED, Row(None, lambda pair: pair.is_street, lambda trial, row: row)),
-    "teacher": Row(None, model=lambda trial, row: model_folder(_finished(replace(trial, unseen=None)), "teacher")),
-    "distilled": Row(_distilled, model=lambda trial, row: model_folder(trial.folder("models", row), "distilled")),
+    "teacher": Row(None, model=partial(_of_adapted, which="teacher")),
+    "memory": Row(partial(_added, flag="--memory"), _has_memory, _of_own_result),
+    "distilled": Row(partial(_added, flag="--distill"), model=_of_own_result),
     **dict.fromkeys(VARIANTS, Row(_variant)),
     "clicks": Row(_clicks, _has_names),
     "labels1": Row(partial(_with_labels, count=1)),
     "labels4": Row(partial(_with_labels, count=4)),
     **dict.fromkeys(("strokes4", "fixes4"), Row(partial(_with_labels, count=4), _has_source)),
     "carried1": Row(partial(_with_labels, count=1), _has_source),
-    "picked4": Row(partial(_with_labels, count=4, picked=True)),
     "tuned1": Row(partial(_fine_tuned, count=1), _has_source),
     "tuned4": Row(partial(_fine_tuned, count=4), _has_source),
     "oracle": Row(_fine_tuned, _has_source),
-    "next_week": Row(_next_week, lambda pair: bool(pair.unseen)),
     "numbered": Row(_numbered, _has_source),
     "shuffled": Row(_shuffled, _has_source),
-    "plain": Row(_plain, _has_source),
-    **dict.fromkeys(WAYS, Row(_over_time, _has_source)),
-    **dict.fromkeys(PARTS, Row(_without, lambda pair: pair.is_street and pair.is_video)),
+    **dict.fromkeys(WAYS, Row(_other_way, _has_source)),
     "before": Row(Trial.adapt),
 }
-STUDENTS_OF: dict[str, tuple[str | None, ...]] = {
-    **dict.fromkeys(("control", "tuned1", "tuned4", "oracle", *OVER_TIME), (None, *WITH_DETAIL)),
-    **dict.fromkeys(PARTS, (None,)),
-    "no_renewal": (None, "dinov2-tuned"),
-}
-"""The values of `--student` for the rows that not every student has."""
+OF_DEFAULT_STUDENT = ("control", "tuned1", "tuned4", "oracle", *WAYS)
+"""The rows that need the control or the vote, which no other `--student` has."""

@@ -27,14 +27,17 @@ from crossfade.core.spacing import spread_evenly
 from crossfade.data import visualization
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.label_space import OWN
+from crossfade.datasets.given_labels import STREETS
 from crossfade.evaluation.metrics.temporal_consistency import count_agreement
 from crossfade.inference.stream import estimated_optical_flow
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.media.images import read_image, read_label
 from crossfade.media.optical_flow.config import OpticalFlowConfig
+from crossfade.pipeline.adaptation.given import DEFAULT_MINUTES
+from crossfade.pipeline.adaptation.result import is_result
 from crossfade.pipeline.config.students import BUDGETS
 
-MAX_SCORED, SHOWN, DEFAULT_MINUTES = 50, 3, 3.0
+MAX_SCORED, SHOWN = 50, 3
 Result = dict[str, Any]
 
 
@@ -84,7 +87,7 @@ class Trial:
         return self.options.work / kind / (replace(self, unseen=None) if kind == "models" else self).title(row)
 
     def footage(self) -> list[Path]:
-        return self.target.first_half.as_videos(self.options.work / "frames" / (self.unseen or self.name))
+        return self.target.first_half.as_videos(self.options.work / "frames" / self.name)
 
     def checkout(self, row: str) -> Path | None:
         if row == "before" and self.options.before is None:
@@ -99,6 +102,7 @@ class Trial:
             given += ["--budget", self.options.budget]
             given += ["--steps", self.options.steps] if self.options.steps else ["--minutes", self.minutes]
             given += ["--student", self.options.student] if self.options.student else []
+            given += ["--source", STREETS] if self.pair.is_street else []
         if not self.pair.is_street:
             given += ["--classes", *(names or self.target.classes)]
         if source is not None:
@@ -165,6 +169,13 @@ class Trial:
             panels = [paint(image, self.ids(row, file, label)) for row in rows]
             sheet = self.options.work / "sheets" / f"{self.title(f'frame{k}')}.png"
             write_png(sheet, visualization.strip(panels, rows, len(image)))
+
+
+def adapted_result(work: Path, pair: str) -> Path:
+    """Find the result that the row `adapted` has left for a pair, with the defaults and seed 0."""
+    if not is_result(result := work.absolute() / "models" / f"{pair}-adapted-0"):
+        raise UserError(f"{result} is missing: run python -m benchmarks.accuracy with this --work first")
+    return result
 
 
 def run_crossfade(checkout: Path | None, *words: object) -> dict[str, float]:

@@ -55,7 +55,7 @@ class UNet:
             for pair in source.pairs[:: math.ceil(len(source.pairs) * math.prod(self.size) / MAX_PIXELS)]
         ]
         counts = np.stack([np.bincount(ids.ravel(), minlength=IGNORE + 1)[: self.classes] for _, ids in frames])
-        options = SupervisedConfig(**preset("networks", "dinov2_detail")["pretraining"]["method"])
+        options = _options()
         chances = torch.from_numpy(rare_class_weights(counts, math.prod(self.size), options.rare_classes))
         weights, network = balanced_weights(counts.sum(0).tolist(), options.class_balance), self.network.train()
         network.encoder.train(not self.for_scenes)
@@ -95,6 +95,12 @@ class UNet:
         ids = read_label(label.parent, label.name)
         size, ids = fitted_size(ids.shape, self.size), np.where(ids < self.classes, ids, np.uint8(IGNORE))
         return resize_frame(read_image(image.parent, image.name), size), resize_labels(ids, size)
+
+
+def _options() -> SupervisedConfig:
+    student = preset("networks", "dinov2_tuned")["pretraining"]["method"]
+    shared = {key: student[key] for key in ("rare_classes", "photometric")}
+    return SupervisedConfig(**shared, class_balance=0.25, geometric={"scale": (0.9, 1.4)})
 
 
 def _crop(image: NDArray[np.uint8], ids: NDArray[np.uint8]) -> Clip:

@@ -1,6 +1,6 @@
 """Training and inference on one GPU: ``python -m benchmarks.speed gpu [--minutes N] [--device D] [--toy]``.
 
-The first rows are the recipes of `--budget gpu` as the trainer runs them, in the GPU's fastest format and in float32.
+The first rows are the recipe of `--budget gpu` as the trainer runs it, in the GPU's fastest format and in float32.
 
 Other steps are measured in two forms: plain (fp32, contiguous tensors, AdamW parameter by parameter) and tuned as
 `precision: bf16` trains (mixed precision, channels last, fused AdamW). Both train on the same clips from the same
@@ -42,9 +42,9 @@ from crossfade.methods import build_method, method_config
 from crossfade.methods.base import Method
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.adaptation.plan import read_plans
 from crossfade.pipeline.config.presets import preset, resolved_network
 from crossfade.pipeline.config.schema import Network
-from crossfade.pipeline.config.students import ON_GPU, TUNED, Student
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains, dataset_for, with_pseudo_labels
 from crossfade.training.optim import OptimizerConfig, build_optimizer
@@ -73,7 +73,7 @@ class Scale:
         steps: measured steps, after `warm` others.
         frames: measured frames of a live video, after `warm` others.
         workers: processes that read ahead where training reads from files.
-        student, training: what is changed in the networks and the trainings of the recipes.
+        student, training: what is changed in the network and the training of the recipe.
     """
 
     networks: Mapping[str, dict[str, Any]]
@@ -254,14 +254,17 @@ def training_rows(domains: Domains, scale: Scale, device: torch.device) -> Itera
 
 
 def recipe_rows(domains: Domains, scale: Scale, device: torch.device) -> Iterator[tuple[str, Callable[[], str]]]:
-    """The recipes of `--budget gpu`, from random weights. Each format has a row, since float32 may not fit."""
+    """The recipe of `--budget gpu`, from random weights. Each format has a row, since float32 may not fit."""
+    plan = read_plans()["gpu"]["source"]
+    recipe = preset("recipes", plan["adapted"]["preset"])
+    options = recipe["method"] | {"anchor": 0.25}  # as after a vote, so that the averaged network runs too
 
-    def row(student: Student, options: dict[str, Any], config: TrainingConfig) -> str:
+    def row(config: TrainingConfig) -> str:
         gc.collect()  # what earlier rows allocated would count as memory of this one
         if device.type == "cuda":
             torch.cuda.reset_peak_memory_stats(device)
         torch.manual_seed(0)
-        model = Network(**resolved_network({**student.network, **scale.student})).model.untrained()
+        model = Network(**resolved_network({**plan["network"], **scale.student})).model.untrained()
         method = build_method(method_config(options), build_video_network(model, len(LABELS.classes)), LABELS.classes)
         taught = with_pseudo_labels(method, domains, replace(domains.target, taught=True), by_another=True)
         times = Times()
@@ -273,15 +276,11 @@ def recipe_rows(domains: Domains, scale: Scale, device: torch.device) -> Iterato
             f"| {peak:.0f} MiB | | {np.mean(times.losses[scale.warm :]):.3f}"
         )
 
-    for student, precision in itertools.product(ON_GPU.values(), ("fastest", "fp32")):
-        recipe = preset("recipes", student.recipe)
-        options, training = dict(recipe["method"]), dict(recipe["training"])
-        if student is ON_GPU[TUNED]:
-            options["anchor"] = 0.25  # as after a vote, so that the averaged network runs too
-        training |= {"steps": scale.warm + scale.steps, "precision": precision, **scale.training}
+    for precision in ("fastest", "fp32"):
+        training = recipe["training"] | {"steps": scale.warm + scale.steps, "precision": precision, **scale.training}
         height, width = training["crop"]
-        name = f"{student.recipe}, {precision}, {training['batch']} + {training['batch']} crops of {width}x{height}"
-        yield name, partial(row, student, options, TrainingConfig(**training))
+        name = f"adapted, {precision}, {training['batch']} + {training['batch']} crops of {width}x{height}"
+        yield name, partial(row, TrainingConfig(**training))
 
 
 def live(temporal: str, scale: Scale, device: torch.device, tuned: bool) -> float:

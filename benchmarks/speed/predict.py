@@ -59,7 +59,7 @@ def main() -> None:
     parser.add_argument("video", type=Path)
     parser.add_argument("--model", default="street-lite0")
     parser.add_argument("--work", type=Path, required=True, help="keeps videos and graphs")
-    parser.add_argument("--large", type=Path, help="paired: the adapted model, which runs without its memory here")
+    parser.add_argument("--large", type=Path, help="paired: the adapted model, which reads every frame in full here")
     parser.add_argument("--large-end", metavar="TIME", help="paired: where in the video that slow run ends")
     parser.add_argument("--checkout", type=Path, help="paired: another checkout, which runs --large with any memory")
     parser.add_argument("--peer", type=Path, help="paired: the DIR of `pip install --no-deps --target DIR ultralytics`")

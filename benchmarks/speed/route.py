@@ -29,6 +29,8 @@ from crossfade.core.files import read_json, write_png
 
 INIT = "init mine --source sim --target footage --target-labels annotations --lean --distill"
 EXPORT = "export own/distilled/seed-0 --out ../fast.onnx"
+RENAMED = {"detail_stcl": "adapted", "detail_source": "control"}
+"""What the recipes of a checkout up to 0.8.0 are called in the table."""
 
 
 def write_inputs(source: LabeledSet, target: LabeledSet, folder: Path) -> None:
@@ -67,7 +69,8 @@ def measure(source: LabeledSet, target: LabeledSet, checkout: Path, folder: Path
     for (name, start), end in zip(starts, [*(start for _, start in starts[1:]), time.perf_counter()], strict=True):
         seconds[name] += end - start
     files = sorted((folder / "mine/artifacts/scores/own").glob("*/seed-0.json"))
-    return {"seconds": seconds, "scores": {file.parent.name: read_json(file) for file in files}}
+    scores = {RENAMED.get(file.parent.name, file.parent.name): read_json(file) for file in files}
+    return {"seconds": seconds, "scores": scores}
 
 
 def _print(pair: str, results: Mapping[str, Mapping[str, Any]]) -> None:

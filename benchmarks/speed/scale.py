@@ -18,13 +18,12 @@ import cv2
 import numpy as np
 import psutil
 import torch
-import yaml
 from dvc.repo import Repo
 
 from benchmarks.speed.data import cpu, picture
 from crossfade.core.files import write_png
 from crossfade.core.progress import readable
-from crossfade.core.yaml_files import parse
+from crossfade.core.yaml_files import dump, parse
 from crossfade.data import dataset
 from crossfade.pipeline.config.experiments import experiment_text
 from crossfade.pipeline.config.project import create_project
@@ -70,7 +69,7 @@ def write_project(folder: Path, clips: int, teacher_frames: int | None = None) -
         teacher = params["teachers"]["dinov2"]
         teacher |= {"frames": teacher_frames, "source_frames": teacher_frames, "label_every": None}
         teacher["head"] |= {"source_steps": 4, "target_steps": 4}
-    create_project(folder, text=yaml.safe_dump(params))
+    create_project(folder, text=dump(params))
     (folder / "paths.yaml").write_text("viper: {root: data/viper}\ncityscapes: {root: data/cityscapes}\n")
     viper, city = folder / "data/viper/train", folder / "data/cityscapes"
     for now in range(10, 10 * clips + 1, 10):

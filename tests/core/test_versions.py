@@ -11,23 +11,18 @@ from crossfade.pipeline.config.presets import read_presets, with_presets
 
 PRESET_HASHES = {
     6: {
-        "dinov2_detail": "57cbda3f",
-        "dinov2_base_detail": "8c288d92",
-        "dinov2": "80278113",
-        "dinov2_names": "2fd378bc",
-        "dinov2_stcl": "00dd3e68",
-        "dinov2_head": "ec10f187",
-        "detail_source": "8692e1d2",
-        "detail_stcl": "8eb4ca24",
-        "base_detail_stcl": "daf88170",
-        "dinov2_memory": "470722b6",
-        "mobilenet": "a3850403",
-        "distilled": "489edc58",
         "dinov2_tuned": "bcfcd4c4",
         "dinov2_base_tuned": "b1964c6d",
+        "mobilenet": "a3850403",
+        "dinov2": "d970cbc9",
+        "dinov2_names": "5661ac9d",
+        "dinov2_stcl": "00dd3e68",
+        "dinov2_head": "ec10f187",
         "tuned_source": "e678ed31",
-        "tuned_mean_teacher": "d8d86797",
-        "base_mean_teacher": "e0fcc3f9",
+        "tuned_mean_teacher": "084ec82c",
+        "base_mean_teacher": "fc8059fb",
+        "dinov2_memory": "470722b6",
+        "distilled": "489edc58",
     }
 }
 """The hash of each resolved preset, for the present value of PRESETS. A new preset needs no new number."""

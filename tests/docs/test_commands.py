@@ -61,7 +61,7 @@ def check(command: str) -> None:
         module = arguments[1]
         if module == "benchmarks.speed" and not arguments[2].isupper():  # the named benchmark declares the options
             assert arguments[2] in BENCHMARKS
-            module += "." + BENCHMARKS[arguments[2]][0].split()[0]
+            module += "." + arguments[2]
         specification = importlib.util.find_spec(module)
         assert specification is not None
         assert specification.origin is not None
@@ -95,7 +95,7 @@ def test_a_documented_command_exists(page, command):
         "make coffee",
         "python -m stages.fly",
         "python -m benchmarks.speed fly",
-        "python -m benchmarks.speed footage --wings",
+        "python -m benchmarks.speed route --wings",
         "dvc repro fly@a",
         "rm x",
     ],

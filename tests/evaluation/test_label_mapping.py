@@ -12,12 +12,12 @@ from crossfade.cli.main import main
 from crossfade.core.errors import UserError
 from crossfade.core.files import write_png
 from crossfade.data.label_space import load_label_space
-from crossfade.datasets.footage.config import FootageLabels
+from crossfade.datasets.footage.config import FootageConfig, FootageLabels
+from crossfade.datasets.source_folder import source_config
 from crossfade.evaluation.labeled_frames import find_labeled_frames
 from crossfade.labels.classes.class_list import read_classes
 from crossfade.labels.classes.id_table import table_for
 from crossfade.pipeline.adaptation.label_check import check_labels
-from crossfade.pipeline.adaptation.settings import Given, resolve
 from crossfade.pipeline.adaptation.start import Start
 from crossfade.pipeline.evaluate import score_labeled
 
@@ -28,10 +28,10 @@ SHOWN = [CITY.classes.index(name) for name in ("road", "sidewalk", "building", "
 STRIPES = np.repeat(np.arange(5), (24, 8, 20, 6, 6))[:, None].repeat(64, 1)
 
 
-def settings(model, source, labels, table=None):
-    start = Start.of(model, {}, None, None)
+def check_as_adapt(labels, table=None, source=None):
     labels = FootageLabels(folder=labels.absolute(), table=table_for(labels.absolute(), table))
-    return resolve(Given([str(Path("frames").absolute())], start, model.size, False, source, labels))
+    footage = FootageConfig(videos=(str(Path("frames").absolute()),), train_labels=labels)
+    check_labels(Start.of(perfect(), {}, None, None), footage, source and source_config([source]), Path("sheet.png"))
 
 
 def perfect(names=CITY.classes, colors=CITY.colors):
@@ -151,8 +151,7 @@ def test_adapt_refuses_ids_that_are_not_the_models(capsys):
     def check(ids, table=None):
         for k in range(2):
             write_png(Path(f"labels/{k}.png"), np.array(ids, np.uint8)[STRIPES])
-        model = perfect()
-        check_labels(settings(model, "none", Path("labels"), table), model, Path("sheet.png"))
+        check_as_adapt(Path("labels"), table)
         return capsys.readouterr().out
 
     assert "--labels: assumed: the labels use the model's ids" in check(SHOWN)
@@ -169,7 +168,7 @@ def test_contradictions_of_an_export_are_warned_of(capsys):
         shapes = [{"label": name, "points": np.array(points).tolist()} for name, points in corners.items()]
         Path("0.json").write_text(json.dumps({"shapes": shapes, "imagePath": "0.png"}))
         model = perfect()
-        check_labels(settings(model, "none", Path("0.json")), model, Path("sheet.png"))
+        check_as_adapt(Path("0.json"))
         return capsys.readouterr().out, "\n".join(
             find_labeled_frames(["frames"], Path("0.json"), None, [model]).sentences
         )
@@ -187,7 +186,7 @@ def test_a_simulators_large_ids_need_no_table(capsys):
     shares = "road (38%), sidewalk (12%), building (31%), sky (14%), vegetation (5%)"
     model = perfect()
     assert shares in "\n".join(find_labeled_frames(["frames"], None, None, [model]).sentences)
-    check_labels(settings(model, Path("frames"), Path("frames")), model, Path("sheet.png"))
+    check_as_adapt(Path("frames"), source=Path("frames"))
     assert capsys.readouterr().out.count(shares) == 2
     listed = read_classes(Path("frames/semantic_segmentation_labels_0.json"))
     assert [entry.name for entry in listed.classes] == [CITY.classes[k] for k in SHOWN]

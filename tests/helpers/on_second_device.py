@@ -370,7 +370,7 @@ def with_detail(folder, device, counted):
         patch.setattr(refine, "snapped_to_edges", watched)
         patch.setattr(crossfade.core.threads, "most_workers", lambda: 2)
         given = {"classes": toy_lines.CLASSES, "source": folder / "sim", "device": device, "steps": 2}
-        model = cf.adapt(folder / "lines.mp4", out=folder / "fine", **given).model
+        model = cf.load_model(cf.adapt(folder / "lines.mp4", out=folder / "fine", memory=True, **given).report.memory)
         carried = [
             sum(frame.is_carried for frame in segment(each, open_frames(folder / "lines.mp4"), device))
             for each in (model, model.with_interval(12))

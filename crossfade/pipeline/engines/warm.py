@@ -1,6 +1,6 @@
 """A fork server for local stages: one process imports torch and the other large libraries, and stages fork from it.
 
-This saves seconds of imports in every stage (see benchmarks/speed/fork_server.py); `CROSSFADE_FORK_SERVER=off` disables
+This saves seconds of imports in every stage; `CROSSFADE_FORK_SERVER=off` disables
 it. The commands in dvc.yaml stay unchanged: a script named `python` comes first in their $PATH, hands the pipeline's
 modules to the server, and runs the real Python for everything else.
 """

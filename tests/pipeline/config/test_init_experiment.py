@@ -16,7 +16,6 @@ from crossfade.data.dataset import ClipDataset
 from crossfade.data.labels_apart import APART
 from crossfade.data.manifest import Manifest
 from crossfade.datasets import prepare_data_set
-from crossfade.datasets.street.towns import TOWNS
 from crossfade.pipeline.config.schema import read_params
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
@@ -67,25 +66,24 @@ def test_from_folders_to_a_pair(here, capsys):
     assert all(frame.label is None for video in pair.target.videos for frame in video.frames)
 
 
-def test_towns_join_the_source_as_far_as_classes_have_the_names_of_a_street(here, capsys):
-    for names, said, start in (
-        ("1 melt\n2 slag\n7 wall_of_the_ladle", "your source and the class names; it reads them with google", None),
-        ("1 class_1\n2 class_2\n7 class_7", "the teacher is trained on your source alone", None),
-        ("1 sofa\n2 lamp\n7 wall", "your source and the class names", None),
-        ("1 road\n2 crate\n7 sky", "synthetic street scenes show road, sky: the teacher is also trained on them", None),
-        ("1 road\n2 tree\n7 sky", "start from the street models (they count vegetation as tree", "street-lite0"),
-    ):
-        (here / "classes.txt").write_text(f"0 void\n{names}\n")
-        shutil.rmtree(here / "mine", ignore_errors=True)
-        assert init() == 0
-        assert said in capsys.readouterr().out
-        params = read_params(here / "mine/params.yaml")
-        assert params.recipe_names[:3] == ["source_only", "dinov2_stcl", "detail_stcl"]
-        assert (params.networks["lite0"].start, params.networks["dinov2_small"].start) == (
-            start,
-            start and "street-dinov2",
-        )
-        assert (params.teachers["dinov2"].towns > 0 and TOWNS.fits(params.pairs["own"].space)) == ("street" in said)
+@pytest.mark.parametrize(
+    ("names", "words", "said"),
+    [
+        ("1 melt\n2 slag\n7 wall_of_the_ladle", [], "your source and the class names; it reads them with google"),
+        ("1 class_1\n2 class_2\n7 class_7", [], "the teacher is trained on your source alone"),
+        ("1 road\n2 tree\n7 sky", [], "your source and the class names"),
+        ("1 road\n2 crate\n7 sky", ["--source", "rendered-streets"], "rendered-streets shows road, sky: the teacher"),
+        ("1 road\n2 tree\n7 sky", ["--source", "rendered-streets"], "it counts vegetation as tree"),
+    ],
+)
+def test_rendered_streets_join_the_source_only_if_they_are_named(here, capsys, names, words, said):
+    (here / "classes.txt").write_text(f"0 void\n{names}\n")
+    assert init(*words) == 0
+    assert said in capsys.readouterr().out
+    params = read_params(here / "mine/params.yaml")
+    assert params.recipe_names[:3] == ["control", "adapted", "source_only"]
+    assert params.networks["dinov2_small"].start == ("street-dinov2" if words and "tree" in names else None)
+    assert (params.teachers["dinov2"].towns > 0) == bool(words)
 
 
 def test_synonyms_and_descriptions_reach_the_teacher_as_they_were_written(here):
@@ -227,7 +225,7 @@ def test_a_few_labels_are_trained_on_and_never_scored(here, is_video, few, is_sc
             write_png(here / folder / name(k), np.full((72, 96), label, np.uint8))
     assert init("--labels", few, *["--target-labels", "scored"] * is_scored) == 0
     place, params = Workspace(here / "mine"), read_params(here / "mine/params.yaml")
-    assert [key for key, each in params.recipes.items() if each.train_labels or each.fine_tuning] == ["detail_stcl"]
+    assert [key for key, each in params.recipes.items() if each.train_labels or each.fine_tuning] == ["adapted"]
     assert "oracle" not in params.recipes
     main = prepare_data_set(params.data_sets["target"], place.data("target"))
     found = (

@@ -26,8 +26,8 @@ def checked(**sections):
 
 def test_a_preset_equals_its_settings_written_out():
     teacher = {
-        "kind": "foundation", "encoder": "dinov2", "optional": True, "names": "siglip2-base", "regions": "sam2.1-tiny",
-        "source_frames": 24, "frames": 40, "towns": 12, "propagate": 2,
+        "kind": "foundation", "encoder": "dinov2", "names": "siglip2-base", "regions": "sam2.1-tiny",
+        "source_frames": 24, "frames": 40, "propagate": 2,
         "refine": {"edges": 5, "start_weight": 0.0, "spatial_prior": 0.0, "surfaces_only": False, "islands": 0.0},
     }  # fmt: skip
     method = {"name": "frozen_head", "teacher": {"kind": "pseudo_labels", "name": "dinov2"}}
