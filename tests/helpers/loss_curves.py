@@ -11,13 +11,12 @@ from pathlib import Path
 from unittest.mock import patch
 
 import torch
-import yaml
 from helpers.toy_network import TOY, ToyFrame, decide, toy_clip
 from helpers.versioned_results import stored
 
 from crossfade.core.migrations.params import upgraded_params
 from crossfade.core.versions import TRAINING
-from crossfade.core.yaml_files import parse
+from crossfade.core.yaml_files import dump, parse
 from crossfade.data.label_space import load_label_space
 from crossfade.methods import MethodConfig, build_method
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
@@ -49,7 +48,7 @@ def params_of(experiment: str) -> Params:
         recipes["tuned_mean_teacher"] = recipes.pop("adapted") | {"control": "tuned_source"}
         recipes["tuned_source"] = recipes.pop("control")
         raw = upgraded_params(raw)
-    return check_params(yaml.safe_dump(raw, sort_keys=False))
+    return check_params(dump(raw, sort_keys=False))
 
 
 def trained_recipes(params: Params) -> dict[str, str]:
