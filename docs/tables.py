@@ -75,9 +75,10 @@ def sections(field: FieldInfo) -> list[type[BaseModel]]:
     return [part for part in parts(field.annotation) if isinstance(part, type) and issubclass(part, BaseModel)]
 
 
-def choices(field: FieldInfo) -> list[Any]:
+def choices(field: FieldInfo) -> list[str]:
     """List the fixed values that a key can have."""
-    return [value for part in parts(field.annotation) if get_origin(part) is Literal for value in get_args(part)]
+    literals = [part for part in parts(field.annotation) if get_origin(part) is Literal]
+    return [prose(str(value)) for literal in literals for value in get_args(literal)]
 
 
 def all_tables() -> list[Table]:
@@ -151,7 +152,7 @@ def meaning(table: Table, key: str, tables: Sequence[Table]) -> str:
         text = f"As in {link(first, table.page)}."
     else:
         text = linked(prose(said), table.page, tables)
-        if not all(str(value) in said for value in choices(field)):
+        if not all(value in text for value in choices(field)):
             text += f" Values: {', '.join(f'`{value}`' for value in choices(field))}."
     below = links(field, table.page, tables)
     return text if below in text else f"{text} Keys: {below}.".strip()

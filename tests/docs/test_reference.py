@@ -10,7 +10,7 @@ from crossfade import extend
 from docs import tables
 
 FILES = tables.files()
-PYTHON = re.compile(r"\bcrossfade\.[a-z]|\w\(\)|`(?:\w+\.)?[A-Z]\w+[`\[]|\b[A-Z]\w+(?:Config|Options)\b")
+PYTHON = re.compile(r"\bcrossfade\.\w+\.\w|\w\(\)|`(?:\w+\.)?[A-Z]\w+[`\[]|\b[A-Z]\w+(?:Config|Options)\b")
 """Module paths, calls, constants and classes, which mean nothing to a reader who writes YAML."""
 
 

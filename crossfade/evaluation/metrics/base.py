@@ -122,8 +122,7 @@ class Metric(ABC):
     """The base class of metrics, which accumulate over frames one at a time.
 
     A subclass with one number sets `name`, `title`, `unit` and `direction`, and its `compute` returns a float. One that
-    measures several returns them by name and overrides `numbers`. It is registered by one line in
-    crossfade/evaluation/metrics/__init__.py.
+    measures several returns them by name and overrides `numbers`.
 
     Attributes:
         name: key of the result in a run's metrics, and of the class in METRICS.
