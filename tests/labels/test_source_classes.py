@@ -25,9 +25,9 @@ def planned(classes=None):
     """The classes of a new project, the labels of its source as it will index them, and what `init` says."""
     for k in range(2):
         save(f"real/{k}.jpg", PHOTO)
-    plan = plan_experiment(Side(Path("d")), Side(Path("real")), classes and Path(classes))
-    own = ClassList.model_validate(yaml.safe_load(plan.text)["label_spaces"]["own"]).label_space("own")
-    return own.classes, indexed(own, kind="folder", root="d"), "\n".join(plan.sentences)
+    found = plan_experiment(Side(Path("d")), Side(Path("real")), classes and Path(classes))
+    own = ClassList.model_validate(yaml.safe_load(found.plan.text)["label_spaces"]["own"]).label_space("own")
+    return own.classes, indexed(own, kind="folder", root="d"), "\n".join(found.sentences)
 
 
 def coco(*classes):
