@@ -77,7 +77,7 @@ def _print(pair: str, results: Mapping[str, Mapping[str, Any]]) -> None:
     columns = {
         version: {f"{name}, s": f"{seconds:.0f}" for name, seconds in result["seconds"].items()}
         | {"in all, s": f"{sum(result['seconds'].values()):.0f}"}
-        | {f"mIoU of {recipe}": f"{100 * scores['miou']:.1f}" for recipe, scores in result["scores"].items()}
+        | {f"mIoU of {recipe}": f"{100 * scores['miou']:.1f}" for recipe, scores in result["scores"].items() if scores}
         for version, result in results.items()
     }
     names = dict.fromkeys(name for column in columns.values() for name in column)

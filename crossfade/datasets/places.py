@@ -11,8 +11,8 @@ from crossfade.labels.classes.id_table import is_file_table
 
 def make_portable(section: dict[str, Any], entry: dict[str, Any]) -> None:
     """Make the absolute paths in a data set's `section` relative to a folder in its `entry` of paths.yaml."""
-    if section["kind"] == "folder" and is_file_table(section.get("table", "")):
-        section["table"] = os.path.relpath(section["table"], entry["root"])
+    if section["kind"] == "folder" and is_file_table(table := section.get("table", "")) and Path(table).is_absolute():
+        section["table"] = os.path.relpath(table, entry["root"])
     if section["kind"] == "footage" and section.get("train_labels"):
         labels = FootageLabels.model_validate(section["train_labels"])
         root = entry["labels_root"] = os.path.commonpath(
