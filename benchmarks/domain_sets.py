@@ -13,7 +13,7 @@ from benchmarks import drives
 from crossfade.core.errors import UserError
 from crossfade.core.files import atomic_folder, read_json, write_png
 from crossfade.core.spacing import spread_evenly
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 from crossfade.media.images import read_image, read_label
 
 FOLDERS = (

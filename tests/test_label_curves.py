@@ -9,7 +9,7 @@ import pytest
 from benchmarks.label_curves import COLUMNS, Curve, plot, read_curves
 from benchmarks.rows.warping import warped
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 
 DOCS = Path(__file__).parents[1] / "docs"
 HEAD = f"| {' | '.join(COLUMNS)} |\n|-|-|-|-|-|\n"

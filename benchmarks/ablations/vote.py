@@ -25,9 +25,9 @@ from benchmarks.rows.retraining import open_result
 from benchmarks.rows.trial import adapted_result
 from benchmarks.tables import print_table
 from crossfade.cli.command import run
-from crossfade.data.clip import IGNORE
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, Place, resize_labels
+from crossfade.data.label_space import IGNORE
 from crossfade.media.images import read_image, read_label
 from crossfade.media.thumbnails import thumbnail
 from crossfade.pipeline.adaptation.footage import thumbnail_of

@@ -6,8 +6,8 @@ from pathlib import Path
 import numpy as np
 
 from benchmarks.domain_sets import LabeledSet
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import resize_labels
+from crossfade.data.label_space import IGNORE
 from crossfade.datasets.footage.config import CLIP_RATE
 from crossfade.media.images import read_label
 from crossfade.teachers.answers.lesson import QUESTIONS_PER_FRAME, Lesson

@@ -7,7 +7,7 @@ from itertools import cycle
 import cv2
 import numpy as np
 
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 
 SHARE = 0.02
 """The share of a frame's labeled pixels that the strokes cover."""

@@ -15,8 +15,9 @@ import torch
 from numpy.typing import NDArray
 
 from benchmarks.domain_sets import LabeledSet
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
 from crossfade.data.dataset import fitted_size, frame_to_tensor, resize_frame, resize_labels
+from crossfade.data.label_space import IGNORE
 from crossfade.data.sampler import collate
 from crossfade.data.transforms.crop import crop_randomly
 from crossfade.data.transforms.geometric import geometric

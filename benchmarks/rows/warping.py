@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 import numpy as np
 import torch
 
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 from crossfade.inference.stream import estimated_optical_flow
 from crossfade.media.optical_flow.config import OpticalFlowConfig
 from crossfade.media.optical_flow.warp import warp_labels

@@ -7,7 +7,6 @@ import torch
 from torch import Tensor
 
 from crossfade.core.device import moved
-from crossfade.data.label_space import IGNORE as IGNORE
 from crossfade.media.optical_flow.field import OpticalFlow
 
 

@@ -25,7 +25,7 @@ from crossfade.core.errors import UserError, unknown_name
 from crossfade.core.files import read_json
 from crossfade.data.palette import distinct_colors
 from crossfade.data.rest import BACKGROUND, is_background, rest_name
-from crossfade.data.spelling import plain as plain
+from crossfade.data.spelling import plain
 
 IGNORE = 255
 """The ignore index: pixels with this id are excluded from all losses and metrics."""

@@ -10,7 +10,8 @@ from typing import Any, Self
 
 from crossfade.core.errors import UserError, error_context
 from crossfade.core.files import expanded
-from crossfade.data.label_space import IGNORE, OWN, LabelSpace, plain
+from crossfade.data.label_space import IGNORE, OWN, LabelSpace
+from crossfade.data.spelling import plain
 from crossfade.datasets.footage.config import EarlierLabels, FootageLabels
 from crossfade.datasets.footage.labels import match_footage
 from crossfade.labels.classes.id_table import is_file_table, table_for

@@ -11,7 +11,8 @@ import numpy as np
 import torch
 
 from crossfade.data.dataset import fitted_size, frame_to_tensor
-from crossfade.data.label_space import IGNORE, OWN, LabelSpace, plain
+from crossfade.data.label_space import IGNORE, OWN, LabelSpace
+from crossfade.data.spelling import plain
 from crossfade.inference.enlarging import labels_at
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.overview import Example

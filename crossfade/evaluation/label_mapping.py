@@ -8,15 +8,8 @@ from dataclasses import replace
 import numpy as np
 
 from crossfade.core.errors import UserError
-from crossfade.data.label_space import (
-    IGNORE,
-    OWN,
-    LabelSpace,
-    label_space_names,
-    load_label_space,
-    plain,
-    published_table,
-)
+from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_names, load_label_space, published_table
+from crossfade.data.spelling import plain
 from crossfade.evaluation.agreement import agreement, looks
 from crossfade.labels.classes.id_table import read_table
 from crossfade.labels.classes.synonyms import with_synonyms

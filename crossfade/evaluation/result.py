@@ -13,7 +13,7 @@ import numpy as np
 from crossfade.core.files import atomic_folder, expanded, write_json, write_png
 from crossfade.core.outputs import check_folder
 from crossfade.data import visualization
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 from crossfade.media.video.writer import BROWSER_CODEC, VideoWriter
 
 RESULTS = ("confusion.csv", "left_out.json")

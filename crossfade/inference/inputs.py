@@ -15,8 +15,7 @@ import numpy as np
 from crossfade.core.errors import UserError
 from crossfade.core.files import expanded
 from crossfade.media.folders import files_with_suffix, real_path
-from crossfade.media.images import is_photo
-from crossfade.media.video.folder import IMAGE_SUFFIXES
+from crossfade.media.images import IMAGE_SUFFIXES, is_photo
 from crossfade.media.video.identity import content_id
 from crossfade.media.video.reader import FolderFrames, open_frames
 from crossfade.media.video.selection import ALL_FRAMES, Selection

@@ -20,8 +20,9 @@ from pydantic import Field, field_validator
 from torch import Tensor
 
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE, Clip, ClipNeeds
+from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.dataset import Clips
+from crossfade.data.label_space import IGNORE
 from crossfade.data.sampler import collate
 from crossfade.data.transforms.geometric import GeometricConfig
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric

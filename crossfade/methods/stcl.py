@@ -27,7 +27,8 @@ from pydantic import Field, NonNegativeFloat, PositiveInt, model_validator
 from torch import Tensor
 
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE, Clip, ClipNeeds
+from crossfade.data.clip import Clip, ClipNeeds
+from crossfade.data.label_space import IGNORE
 from crossfade.data.transforms.photometric import as_input, photometric_frames, wrapped
 from crossfade.data.transforms.target_style import transfer_color
 from crossfade.methods.components.category_alignment import AlignmentConfig, CategoryAlignment

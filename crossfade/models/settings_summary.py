@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from crossfade.data.input_size import InputSize
-from crossfade.data.label_space import plain
+from crossfade.data.spelling import plain
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.third_party import OwnModel, OwnModelConfig
 from crossfade.models.frame.third_party_outputs import key_text

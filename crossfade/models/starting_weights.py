@@ -7,8 +7,8 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE
-from crossfade.data.label_space import OWN, LabelSpace, label_space_names, plain
+from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_names
+from crossfade.data.spelling import plain
 from crossfade.models import TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network

@@ -16,9 +16,8 @@ from pydantic import BaseModel, Field, NonNegativeInt
 from crossfade.core.errors import UserError
 from crossfade.core.files import jpeg_bytes
 from crossfade.core.validation import validated
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size
-from crossfade.data.label_space import LabelSpace
+from crossfade.data.label_space import IGNORE, LabelSpace
 from crossfade.data.rest import rest_class
 from crossfade.review.web import PageServer
 from crossfade.teachers.answers.file import MAX_CORNERS, Fraction, version

@@ -11,7 +11,7 @@ from pydantic import Field, NonNegativeInt, PositiveInt
 from torch import Tensor
 
 from crossfade.core.validation import Section
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 from crossfade.models.batch_norm import batch_norms
 from crossfade.models.frame.base import FrameModel
 from crossfade.models.frame.frozen_vit import BLOCKS

@@ -14,9 +14,8 @@ from numpy.typing import NDArray
 from crossfade.core.files import write_png
 from crossfade.core.progress import ProgressBar
 from crossfade.core.versions import RENUMBERING
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place, resize_labels
-from crossfade.data.label_space import POSITIONS, LabelSpace
+from crossfade.data.label_space import IGNORE, POSITIONS, LabelSpace
 from crossfade.data.manifest import Video
 from crossfade.media.optical_flow.warp import warp_labels
 from crossfade.models.video_network import VideoNetwork

@@ -10,9 +10,9 @@ from pydantic import BaseModel
 from torch import Tensor
 
 from crossfade.core.files import read_json, write_json
-from crossfade.data.clip import IGNORE
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, Place
+from crossfade.data.label_space import IGNORE
 from crossfade.teachers.base import LabeledPoint, Teacher
 
 PREVIEW = "teacher_preview.jpg"

@@ -10,8 +10,8 @@ import numpy as np
 from crossfade.core.files import atomic_path, jpeg_bytes
 from crossfade.core.spacing import spread_evenly
 from crossfade.data import visualization
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
+from crossfade.data.label_space import IGNORE
 from crossfade.data.rest import rest_class
 from crossfade.data.visualization import BACKGROUND, CUT_OUT_SIDE
 from crossfade.media.fonts import can_draw, drawn_name

@@ -16,8 +16,8 @@ import torch
 from numpy.typing import NDArray
 
 from crossfade.core.spacing import spread_evenly
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import ClipDataset, Domain, Place
+from crossfade.data.label_space import IGNORE
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.label import write_labels
 from crossfade.teachers.overview import labeled_places

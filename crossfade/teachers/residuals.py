@@ -10,8 +10,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
+from crossfade.data.label_space import IGNORE
 from crossfade.models.frame.base import upsample
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.model import probabilities

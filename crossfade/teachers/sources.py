@@ -10,9 +10,9 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from crossfade.core.spacing import spread_evenly
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.extra_source import ExtraSource, Parts
+from crossfade.data.label_space import IGNORE
 from crossfade.data.scans import scan
 from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.teachers.base import TeacherData

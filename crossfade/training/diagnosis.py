@@ -13,9 +13,10 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, resize_labels
+from crossfade.data.label_space import IGNORE
 from crossfade.data.manifest import Frame
 from crossfade.data.transforms.crop import Windows
 from crossfade.data.transforms.geometric import Placement, transform

@@ -3,7 +3,8 @@
 import pytest
 import torch
 
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
+from crossfade.data.label_space import IGNORE
 from crossfade.data.transforms.shapes import with_shapes
 
 BACKGROUND = 2

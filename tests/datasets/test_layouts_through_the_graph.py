@@ -10,10 +10,9 @@ from helpers import tiny_layouts as layouts
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_json
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import ClipDataset
 from crossfade.data.estimate_optical_flow import estimate_data_set
-from crossfade.data.label_space import load_label_space
+from crossfade.data.label_space import IGNORE, load_label_space
 from crossfade.datasets import prepare_data_set
 from crossfade.methods.base import ClipNeeds
 from crossfade.pipeline.config.schema import check_params

@@ -13,9 +13,9 @@ from helpers.toy_video import COLORS, reader, scene, video_on_disk, write_optica
 from sklearn.metrics import jaccard_score
 
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import frames_in_order
+from crossfade.data.label_space import IGNORE
 from crossfade.evaluation.config import EvaluationConfig, EvaluationDomain
 from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import accuracy_by_distance

@@ -13,8 +13,8 @@ from sklearn.metrics import jaccard_score
 
 from benchmarks.speed import key_frames as benchmark
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import frames_in_order
+from crossfade.data.label_space import IGNORE
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.evaluation.config import EvaluationConfig, EvaluationDomain
 from crossfade.evaluation.evaluator import evaluate

@@ -2,8 +2,7 @@
 
 import pytest
 
-from crossfade.data.clip import IGNORE
-from crossfade.data.label_space import OWN, load_label_space
+from crossfade.data.label_space import IGNORE, OWN, load_label_space
 from crossfade.labels.classes.synonyms import with_synonyms
 
 CITY = load_label_space("cityscapes19").classes

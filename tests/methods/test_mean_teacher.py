@@ -7,7 +7,8 @@ import torch
 from helpers.toy_video import CLASSES, video_on_disk
 
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
+from crossfade.data.label_space import IGNORE
 from crossfade.data.transforms.geometric import GeometricConfig
 from crossfade.data.transforms.target_style import recolored
 from crossfade.data.transforms.zoomed_crop import zoomed_crops

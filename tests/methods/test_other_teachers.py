@@ -6,7 +6,7 @@ from helpers.toy_network import CLASSES, toy_clip, toy_video
 from pydantic import ValidationError
 
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 from crossfade.methods import build_method
 
 METHODS = ["self_training", "mic", "quadmix", "stcl", "tps", "pixmatch"]

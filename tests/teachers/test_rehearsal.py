@@ -5,9 +5,8 @@ import pytest
 import torch
 
 from crossfade.core.files import write_png
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain
-from crossfade.data.label_space import OWN
+from crossfade.data.label_space import IGNORE, OWN
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.teachers import rehearsal

@@ -2,7 +2,7 @@
 
 import torch
 
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 from crossfade.teachers import residuals
 from crossfade.teachers.strokes import corrected
 

@@ -3,11 +3,11 @@
 from dataclasses import replace
 from pathlib import Path
 
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain
 from crossfade.data.extra_source import ExtraSource
-from crossfade.data.label_space import OWN, LabelSpace, load_label_space, plain
+from crossfade.data.label_space import IGNORE, OWN, LabelSpace, load_label_space
 from crossfade.data.rest import rest_class
+from crossfade.data.spelling import plain
 from crossfade.datasets.renderer.class_ids import ROAD as ROAD
 from crossfade.datasets.street.dataset import LABELS, SplitConfig, StreetConfig, prepare
 from crossfade.labels.classes.synonyms import with_synonyms

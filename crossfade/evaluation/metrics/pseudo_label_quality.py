@@ -7,7 +7,7 @@ The bounds follow UnifiedVideoDA (arXiv 2402.00868). They use the target's groun
 import torch
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 
 
 def only_true(labels: Tensor, truth: Tensor) -> Tensor:

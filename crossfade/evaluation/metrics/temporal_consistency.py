@@ -9,8 +9,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE
 from crossfade.data.confusion import ConfusionMatrix, Presence
+from crossfade.data.label_space import IGNORE
 from crossfade.evaluation.metrics.base import Metric, Need, Number, Result, Sample, TableName
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.media.optical_flow.warp import warp_labels

@@ -15,7 +15,7 @@ from typing import final
 import torch
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 from crossfade.evaluation.metrics.base import Metric, Number, Result, Sample
 
 WINDOWS = (8, 16)

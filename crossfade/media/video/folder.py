@@ -15,8 +15,7 @@ from typing import NamedTuple
 from crossfade.core.errors import UserError
 from crossfade.core.spacing import spread_evenly
 from crossfade.media.folders import files_with_suffix, is_hidden
-from crossfade.media.images import IMAGE_SUFFIXES as IMAGE_SUFFIXES
-from crossfade.media.images import read_image
+from crossfade.media.images import IMAGE_SUFFIXES, read_image
 from crossfade.media.pictures.content import content_of, masks_among
 from crossfade.media.pictures.likeness import Likeness, Thumbnails
 from crossfade.media.pictures.pass_names import names_photos, pair_passes

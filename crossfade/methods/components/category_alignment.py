@@ -9,7 +9,8 @@ from pydantic import NonNegativeFloat
 from torch import Tensor
 
 from crossfade.core.validation import Section
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
+from crossfade.data.label_space import IGNORE
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.media.optical_flow.warp import warp
 from crossfade.methods.components.forward import check_features, frame_before, fuse

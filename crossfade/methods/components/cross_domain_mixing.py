@@ -18,7 +18,8 @@ from torch import Tensor
 from crossfade.core.device import constant
 from crossfade.core.errors import UserError
 from crossfade.core.validation import Section
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
+from crossfade.data.label_space import IGNORE
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.methods.components.mixing import (
     Layer,

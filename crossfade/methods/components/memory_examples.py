@@ -9,7 +9,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
+from crossfade.data.label_space import IGNORE
 from crossfade.inference.motion import Motion, MotionTracker
 from crossfade.models.frame.base import resized_labels, upsample
 from crossfade.models.temporal.memory.light_branch import LightBranch, grid_of

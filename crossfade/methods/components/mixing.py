@@ -11,7 +11,8 @@ import torch
 from torch import Tensor
 
 from crossfade.core.errors import unknown_name
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
+from crossfade.data.label_space import IGNORE
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.media.optical_flow.warp import warp
 

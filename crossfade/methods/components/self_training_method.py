@@ -14,8 +14,9 @@ import numpy as np
 from pydantic import Field, NonNegativeFloat
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
 from crossfade.data.dataset import Clips
+from crossfade.data.label_space import IGNORE
 from crossfade.data.transforms.geometric import GeometricConfig, geometric, randomly_placed
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric, photometric_frames
 from crossfade.data.transforms.target_style import TargetStyleConfig, with_target_style

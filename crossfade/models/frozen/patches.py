@@ -11,8 +11,8 @@ import torch
 from numpy.typing import NDArray
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import resize_labels
+from crossfade.data.label_space import IGNORE
 from crossfade.models.batch_norm import batch_norms
 from crossfade.models.frame.base import FrameModel, FrameOutput
 from crossfade.models.losses.cross_entropy import cross_entropy

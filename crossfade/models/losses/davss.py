@@ -6,7 +6,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.models.losses.cross_entropy import cross_entropy
 

@@ -4,7 +4,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 
 
 def dice_loss(logits: Tensor, labels: Tensor) -> Tensor:

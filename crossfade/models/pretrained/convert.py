@@ -8,8 +8,8 @@ import torch
 
 from crossfade.core.errors import UserError, unknown_name
 from crossfade.core.files import sha256
-from crossfade.data.clip import IGNORE
-from crossfade.data.label_space import LabelSpace, label_space_names, plain
+from crossfade.data.label_space import IGNORE, LabelSpace, label_space_names
+from crossfade.data.spelling import plain
 from crossfade.labels.classes.class_list import find_label_space
 from crossfade.models.checkpoint_io import check_model_folder, save_model
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network

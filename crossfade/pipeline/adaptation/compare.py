@@ -13,9 +13,9 @@ import numpy as np
 import torch
 
 from crossfade.core.spacing import spread_evenly, spread_irregularly
-from crossfade.data.clip import IGNORE
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import Domain, Place
+from crossfade.data.label_space import IGNORE
 from crossfade.data.manifest import Video
 from crossfade.evaluation.changes import COMPARED_FRAMES, MIN_CLASS_SHARE, Changes, Scores
 from crossfade.inference.together import segment_places

@@ -9,8 +9,9 @@ from typing import Any, Self
 
 from crossfade.core.errors import UserError, error_context, unknown_name
 from crossfade.core.files import read_note
-from crossfade.data.label_space import OWN, VOID, LabelSpace, label_space_names, load_label_space, plain
+from crossfade.data.label_space import OWN, VOID, LabelSpace, label_space_names, load_label_space
 from crossfade.data.rest import rest_class
+from crossfade.data.spelling import plain
 from crossfade.datasets.given_labels import Places, paths_of
 from crossfade.datasets.source_folder import stated_classes
 from crossfade.datasets.street.dataset import LABELS

@@ -18,8 +18,8 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.core.spacing import spread_evenly
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
+from crossfade.data.label_space import IGNORE
 from crossfade.models.frame.base import best_classes, upsample
 from crossfade.teachers.answers.marks import Mark, coverage, painted, remaining_marks
 from crossfade.teachers.base import LabeledPoint

@@ -3,7 +3,7 @@
 import numpy as np
 import torch
 
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 from crossfade.models.frozen.patches import Patches
 from crossfade.teachers.answers.correction import Corrected, Corrector
 from crossfade.teachers.base import LabeledPoint, Log, TeacherData

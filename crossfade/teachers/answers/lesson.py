@@ -14,9 +14,9 @@ import torch
 from numpy.typing import NDArray
 
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Place
-from crossfade.data.label_space import VOID, LabelSpace, plain
+from crossfade.data.label_space import IGNORE, VOID, LabelSpace
+from crossfade.data.spelling import plain
 from crossfade.teachers.answers.correction import Corrected, Corrector
 from crossfade.teachers.answers.file import Answer, added_classes, editing_answers, read_answers
 from crossfade.teachers.answers.locating import Located, Locator

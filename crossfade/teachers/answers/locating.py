@@ -10,9 +10,8 @@ from typing import NamedTuple, final
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_json, write_json, write_png
 from crossfade.core.steps import make_once
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
-from crossfade.data.label_space import LabelSpace
+from crossfade.data.label_space import IGNORE, LabelSpace
 from crossfade.data.manifest import Frame, Video
 from crossfade.media.thumbnails import thumbnail, to_text
 from crossfade.media.video.identity import content_id, possible_paths

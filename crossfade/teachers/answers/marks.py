@@ -11,8 +11,8 @@ import numpy as np
 from numpy.typing import NDArray
 from PIL import Image
 
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import resize_labels
+from crossfade.data.label_space import IGNORE
 from crossfade.teachers.base import LabeledPoint
 
 Mask: TypeAlias = NDArray[np.bool_]

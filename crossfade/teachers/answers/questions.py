@@ -11,8 +11,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Place
+from crossfade.data.label_space import IGNORE
 from crossfade.teachers.answers.correction import Corrected, Corrector, Frame, region_weights
 from crossfade.teachers.answers.marks import Corner, Mark, coverage, pixel_at
 from crossfade.teachers.regions.masks import Regions

@@ -2,8 +2,9 @@
 
 import re
 
-from crossfade.data.label_space import CATCH_ALL_NAMES, LabelSpace, plain
+from crossfade.data.label_space import CATCH_ALL_NAMES, LabelSpace
 from crossfade.data.rest import rest_class
+from crossfade.data.spelling import plain
 
 PLACEHOLDER = re.compile(r"(class|cls|label|category|cat(?=\d)|object|obj|id|output|[a-z])?\d*")
 """Matches normalized names that say nothing about a class, such as `class_3`, `LABEL_0` or `b`."""

@@ -20,8 +20,8 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.core.spacing import spread_evenly
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place, resize_labels
+from crossfade.data.label_space import IGNORE
 from crossfade.models.frame.base import upsample
 from crossfade.teachers.config import VoteConfig
 from crossfade.teachers.overview import labeled_places

@@ -16,8 +16,8 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.core.spacing import spread_evenly
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
+from crossfade.data.label_space import IGNORE
 from crossfade.data.rest import rest_class
 from crossfade.teachers.answers.marks import innermost, pixel_at
 from crossfade.teachers.base import LabeledPoint

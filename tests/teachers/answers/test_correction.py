@@ -12,8 +12,8 @@ from helpers.tiny_sam import ColorFinder
 from helpers.toy_video import SPACE, scene, video_on_disk
 
 from crossfade.core.errors import UserError
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import resize_labels
+from crossfade.data.label_space import IGNORE
 from crossfade.media.thumbnails import thumbnail, to_text
 from crossfade.models.checkpoint_io import load_model
 from crossfade.teachers.answers.correction import Corrected, Corrector

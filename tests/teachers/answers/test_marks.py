@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from helpers.tiny_sam import box
 
-from crossfade.data.clip import IGNORE
+from crossfade.data.label_space import IGNORE
 from crossfade.teachers.answers.marks import coverage, mask_to_text, painted, remaining_marks
 from crossfade.teachers.base import LabeledPoint
 

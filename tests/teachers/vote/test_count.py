@@ -7,8 +7,8 @@ import pytest
 import torch
 from helpers.toy_video import scene, video_on_disk
 
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import frame_to_tensor
+from crossfade.data.label_space import IGNORE
 from crossfade.data.views import Zoomed, zoomed_labels
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.detailed_vit import find_detailed
