@@ -97,14 +97,14 @@ def test_shards_are_used(project, capsys):
     assert all(line.endswith(" 0 of them new") for line in lines)
 
 
-def repro():
-    command = ["python", "-m", "dvc", "repro", "evaluate@street-stcl-0"]
+def repro(*words):
+    command = ["python", "-m", "dvc", "repro", *words]
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
 def test_an_outdated_project_stops_until_its_update_and_then_repeats_nothing(release, monkeypatch, capsys):
     monkeypatch.chdir(release / "outdated")
-    assert "run `crossfade update`" in (stopped := repro().stderr)
+    assert "run `crossfade update`" in (stopped := repro("--force", "versions").stderr)
     assert "Traceback" not in stopped
     assert main(["train", "--pair", "street", "--recipe", "stcl"]) == 2
     assert "run `crossfade update`" in capsys.readouterr().err
@@ -112,7 +112,7 @@ def test_an_outdated_project_stops_until_its_update_and_then_repeats_nothing(rel
     said = capsys.readouterr().out.splitlines()[-1]
     assert said.startswith("updated ")
     assert "kept" not in said
-    done = repro()
+    done = repro("evaluate@street-stcl-0")
     assert done.returncode == 0, done.stderr
     assert [line for line in done.stdout.splitlines() if line.startswith("Running stage")] == [
         "Running stage 'versions':"
