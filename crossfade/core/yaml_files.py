@@ -33,7 +33,7 @@ _Dumper.add_implicit_resolver("tag:yaml.org,2002:float", re.compile(r"[-+]?(0o)?
 @lru_cache(maxsize=64)
 def _parsed(text: str) -> Any:
     """Parse YAML with a cache, because commands read the same files repeatedly; callers must copy the result."""
-    parser = YAML(typ="safe")
+    parser = YAML(typ="safe", pure=True)  # the C parser refuses a URL within brackets, which paths.yaml can have
     parser.Constructor = _Constructor
     return parser.load(text)
 

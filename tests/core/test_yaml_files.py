@@ -11,6 +11,10 @@ def test_values_are_those_of_yaml_1_2():
     assert parse("[off, no, true, 0300, 1_000, 0x1F, 1e-3]") == ["off", "no", True, 300, 1000, 31, 0.001]
 
 
+def test_an_address_within_brackets_needs_no_quotes():
+    assert parse("[{url: https://example.org/a.zip}]") == [{"url": "https://example.org/a.zip"}]
+
+
 def test_dates_are_names():
     """Recordings are often named after their day, and 2023-02-30 is no date."""
     assert parse("[2023-07-01, 2023-02-30]") == ["2023-07-01", "2023-02-30"]

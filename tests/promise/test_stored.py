@@ -14,11 +14,9 @@ from safetensors.numpy import load_file
 
 import crossfade as cf
 from crossfade.cli.main import main
-from crossfade.core.errors import UserError
 from crossfade.data.manifest import Manifest
 from crossfade.media.optical_flow.archive import OpticalFlowArchive
 from crossfade.pipeline.config.project import update_project
-from crossfade.pipeline.config.schema import read_params
 
 pytestmark = pytest.mark.medium
 
@@ -78,11 +76,9 @@ def test_a_model_scores_as_it_did(project):
 
 
 def test_a_program_trains_and_scores_with_the_data(project, tmp_path):
-    from crossfade.training.config import Runtime
-
     model, pair = cf.load_model("tiny-random"), cf.DomainPair.open(cf.Workspace("."), "street")
     method = cf.build_method("self_training", model.network, pair.classes, source_weight=1.0, batch_norm={"batches": 1})
-    trainer = cf.Trainer(cf.TrainingConfig(steps=1, batch=2), Runtime(device="cpu"))
+    trainer = cf.Trainer(cf.TrainingConfig(steps=1, batch=2), cf.Runtime(device="cpu"))
     assert trainer.fit(method, pair, seed=0) == 0
     after = cf.evaluate(method.deployed(), pair.evaluation, device="cpu")
     assert set(after.metrics["iou"]) == set(pair.classes)
@@ -142,10 +138,10 @@ def test_every_experiment_reads_after_an_update(release, earlier, tmp_path):
     assert len(files) == 29 + 11
     for file in files:
         shutil.copy(file, tmp_path / "params.yaml")
-        with pytest.raises(UserError, match="run `crossfade update`"):
-            read_params(tmp_path / "params.yaml")
+        with pytest.raises(cf.UserError, match="run `crossfade update`"):
+            cf.read_params(tmp_path / "params.yaml")
         update_project(tmp_path)
-        params = read_params(tmp_path / "params.yaml")
+        params = cf.read_params(tmp_path / "params.yaml")
         assert params.pairs
         assert params.recipes
 
