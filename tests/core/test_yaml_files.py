@@ -42,7 +42,7 @@ def test_a_result_may_be_changed():
         ("a: [0\n", "line 1"),
         ("a: \0", "unacceptable character"),
         ("a: 0x_", "invalid literal"),
-        ("a: " + "[" * 2000 + "]" * 2000, "recursion"),
+        ("a: " + "[" * 600 + "]" * 600, "recursion"),
     ],
 )
 def test_a_mistake_is_one_sentence(text, reason):
