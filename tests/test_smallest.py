@@ -200,7 +200,7 @@ def test_the_whole_graph(clone, request):
     # Prefect runs exactly what is missing; after that DVC finds nothing to do.
     write(clone, SMALLEST)
     flow = cold("flows.benchmark", "--workers", "2")
-    assert ran(flow) == {"continue@street-longer-0", "evaluate_continued@street-longer-0", "compare@street"}
+    assert ran(flow) == {"versions", "continue@street-longer-0", "evaluate_continued@street-longer-0", "compare@street"}
     assert "Traceback" not in flow
     assert changed(clone) == set()
     adapted = [(f"{name} seed-0", "FINISHED", True) for name in ("longer", "stcl")]
