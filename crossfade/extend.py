@@ -20,13 +20,14 @@ from crossfade.methods.components.batch_norm_policy import BatchNormConfig, Batc
 from crossfade.methods.components.forward import run, supervised_terms
 from crossfade.methods.components.pseudo_labels import WeightingConfig
 from crossfade.methods.components.self_training_method import LabeledBatch, SelfTrainingMethod, SelfTrainingMethodConfig
-from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
 from crossfade.models.config import Arguments
+from crossfade.models.frame import FRAME_MODELS
 from crossfade.models.frame.base import FrameModel, FrameOutput
 from crossfade.models.losses.cross_entropy import cross_entropy
 from crossfade.models.losses.dice import dice_loss
 from crossfade.models.losses.entropy import entropy_loss
 from crossfade.models.losses.temporal_consistency import temporal_loss
+from crossfade.models.temporal import TEMPORAL_MODULES
 from crossfade.models.temporal.base import Reading, TemporalModule
 from crossfade.models.temporal.schedule import SlidingMemory
 from crossfade.models.video_network import VideoNetwork

@@ -11,7 +11,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Print the names that --model and crossfade.load_model accept, then frame models and temporal modules."""
-    from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
+    from crossfade.models.frame import FRAME_MODELS
+    from crossfade.models.temporal import TEMPORAL_MODULES
     from crossfade.pipeline.named_models import named_models
     from crossfade.pipeline.workspace import Workspace
 

@@ -9,13 +9,13 @@ from torch import Tensor
 from crossfade.core.errors import UserError
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_names
 from crossfade.data.spelling import plain
-from crossfade.models import TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.detailed_vit import DetailedViT
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.frame.third_party import OwnModel
+from crossfade.models.temporal import TEMPORAL_MODULES
 from crossfade.models.video_network import VideoNetwork
 
 

@@ -104,7 +104,8 @@ def test_version(capsys):
 
 
 def test_models_lists_names_and_components(capsys, tmp_path, monkeypatch):
-    from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
+    from crossfade.models.frame import FRAME_MODELS
+    from crossfade.models.temporal import TEMPORAL_MODULES
 
     monkeypatch.chdir(tmp_path)
     assert main(["models"]) == 0

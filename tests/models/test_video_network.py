@@ -6,9 +6,9 @@ import torch
 from crossfade.core.errors import UserError
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.media.optical_flow.warp import splat, warp
-from crossfade.models import TEMPORAL_MODULES
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
+from crossfade.models.temporal import TEMPORAL_MODULES
 from crossfade.models.temporal.schedule import KeyFrames
 from crossfade.models.temporal.score_fusion import ScoreFusion, ScoreFusionConfig
 from crossfade.models.video_network import VideoNetwork

@@ -36,12 +36,11 @@ from crossfade.labels.classes.class_list import ClassList, find_label_space
 from crossfade.media.optical_flow.config import OpticalFlowConfig
 from crossfade.methods import METHODS, MethodConfig, method_config, reads_too_much, trains_no_key_frames
 from crossfade.methods.frozen_head import FrozenHeadConfig
-from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import read_description
 from crossfade.models.factory import VideoNetworkConfig
-from crossfade.models.frame import FrameModelConfig
+from crossfade.models.frame import FRAME_MODELS, FrameModelConfig
 from crossfade.models.shipped import model_path
-from crossfade.models.temporal import TemporalModuleConfig
+from crossfade.models.temporal import TEMPORAL_MODULES, TemporalModuleConfig
 from crossfade.models.temporal.base import TemporalModule
 from crossfade.pipeline.config.copies import with_originals
 from crossfade.pipeline.config.extensions import import_extensions
