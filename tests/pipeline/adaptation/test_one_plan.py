@@ -67,7 +67,8 @@ def training(params, name):
         "network": params.network_of(name).model_dump(exclude={"pretraining"}),
         "pretraining": None if recipe.own_network else params.pretraining_of(recipe.network),
         "recipe": recipe.model_dump(exclude={"network", "training", "start"}),
-        "training": params.training_of(name),
+        # The memory has a schedule of its own, and reads whole frames.
+        "training": params.training_of(name).batch if name == "memory" else params.training_of(name),
     }
 
 
@@ -79,7 +80,7 @@ def whole(params, name):
         "pair": pair.model_dump(exclude={"target"}),
         "classes": params.label_spaces,
         "source": params.data_sets[pair.source].model_dump(exclude={"table"}),
-        "target": footage_of(target, find_files(target)) if target.kind == "folder" else target,
+        "target": footage_of(target, find_files(target)) if target.kind == "folder" else target.located(),
         "flow": [params.optical_flow[each] for each in pair.data_sets],
         "continued": [training(params, name) for name in params.continued],
     }
