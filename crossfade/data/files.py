@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from crossfade.core.errors import UserError
-from crossfade.core.files import read_json, read_note, write_json
+from crossfade.core.files import read_note, write_json
 from crossfade.data.manifest_io import FRAMES, cached_hashes, hash_cache, hash_files
 from crossfade.media.folders import is_hidden
 
@@ -45,9 +45,9 @@ def have_changed(folder: Path, files: Sequence[FileState], result: str = FRAMES)
     than `folder`/`result`.
     """
     note, made = _note_path(folder), folder / result
-    if not note.is_file():
+    if (known := read_note(note)) is None:
         return not made.is_file() or any(changed > made.stat().st_mtime_ns for _, _, changed, _ in files)
-    known, state = read_json(note), _hash_states(files)
+    state = _hash_states(files)
     if known["state"] == state:
         return False
     if (
@@ -67,7 +67,7 @@ def files_version(folder: Path, files: Sequence[FileState], recorded: str | None
     time when they were read; it is used if no version is stored beside `folder`.
     """
     note = _note_path(folder)
-    known = read_json(note) if note.is_file() else None
+    known = read_note(note)
     version = recorded if known is None else known["version"]
     is_comparable = known is None and len(version or "") == VERSION_DIGITS
     if version is None or (files and (is_comparable or have_changed(folder, files))):
@@ -92,6 +92,12 @@ def note_files(folder: Path, before: Sequence[FileState], after: Sequence[FileSt
             hashes = hash_files({path: path for _, _, _, path in after}, hash_cache(folder))
             content = _digest([each["sha256"] for each in hashes.values()])
         _write(note, {"version": version, "content": content, "state": state, "sizes": _hash_sizes(before)})
+
+
+def forget_files(folder: Path) -> None:
+    """Drop what is known of the files that `folder` was built from, so that their content is read again."""
+    for file in (_note_path(folder), hash_cache(folder)):
+        file.unlink(missing_ok=True)
 
 
 def _note_path(folder: Path) -> Path:

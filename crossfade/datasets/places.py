@@ -13,7 +13,7 @@ def make_portable(section: dict[str, Any], entry: dict[str, Any]) -> None:
     """Make the absolute paths in a data set's `section` relative to a folder in its `entry` of paths.yaml."""
     if section["kind"] == "folder" and is_file_table(table := section.get("table", "")) and Path(table).is_absolute():
         section["table"] = os.path.relpath(table, entry["root"])
-    if section["kind"] == "footage" and section.get("train_labels"):
+    if section["kind"] == "footage" and section.get("train_labels") and "labels_root" not in entry:
         labels = FootageLabels.model_validate(section["train_labels"])
         root = entry["labels_root"] = os.path.commonpath(
             [os.path.normpath(each.folder.parent) for each in labels.parts]

@@ -418,7 +418,7 @@ def test_answers_last_through_a_trimmed_video_further_footage_and_new_names(monk
     Path("classes.txt").write_text("coral\nwater")
     assert main(ADAPT) == 2
     assert '"NEW = reef"' in caplog.text
-    assert "has learned from 3 of these, and the new one will not" in caplog.text
+    assert "has learned from 3 answers, and the new one will not" in caplog.text
 
 
 @pytest.mark.parametrize("classes", ["background\nA\nB", "water\nA", "object\nA"])

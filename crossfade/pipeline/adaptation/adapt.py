@@ -41,7 +41,7 @@ from crossfade.pipeline.adaptation.arguments import (
     with_recorded,
 )
 from crossfade.pipeline.adaptation.deliver import Adapted, deliver
-from crossfade.pipeline.adaptation.footage import record_videos, with_earlier_videos, write_history
+from crossfade.pipeline.adaptation.footage import notice_replaced, record_videos, with_earlier_videos, write_history
 from crossfade.pipeline.adaptation.given import DEFAULT_MINUTES, Given
 from crossfade.pipeline.adaptation.label_check import check_labels
 from crossfade.pipeline.adaptation.layout import HISTORY, WORK, Parts
@@ -152,6 +152,7 @@ def adapt_footage(
         record_arguments(out, budget, recorded | {"seed": seed, "force": force}, data)
         if answers and not (out / ANSWERS).exists():
             write_answers(out / ANSWERS, answers)
+        notice_replaced(out)
         project = write_project(out.absolute(), plan, start, runtime, workers)
         if earlier is not None:
             link_features(cache, project.place.predictions)

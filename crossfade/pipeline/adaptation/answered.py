@@ -44,9 +44,8 @@ def locator(out: Path, videos: Sequence[Path], target: Domain) -> Locator:
 def warn_of_lost_answers(out: Path, located: Located) -> None:
     """Say how many answers the result's model has learned that cannot be used any more."""
     if lost := sum(answer.taught and answer not in located.points for answer in read_answers(out / ANSWERS)):
-        _log.warning(
-            "the model in %s has learned from %d answers, and the new one will not: Ctrl-C keeps it", out, lost
-        )
+        said = "the model in %s has learned from %d answers, and the new one will not, because %s: Ctrl-C keeps it"
+        _log.warning(said, out, lost, "; ".join(located.unused))
 
 
 def learned(points: Mapping[Answer, LabeledPoint], clips: Manifest, summary: Mapping[str, Any]) -> dict[Answer, str]:

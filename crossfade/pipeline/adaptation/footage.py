@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_note, write_json
 from crossfade.data.dataset import Place
+from crossfade.data.files import forget_files
 from crossfade.data.manifest import Manifest, Video
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import open_videos
@@ -38,6 +39,13 @@ def record_videos(result: Path, videos: Sequence[Path], config: FootageConfig) -
     rows = [[str(video), content_id(video), config.batch_of(k)] for k, video in enumerate(videos)]
     if read_note(result / WORK / VIDEOS) != (known := {"videos": rows, "rate": config.rate}):
         write_json(result / WORK / VIDEOS, known, checked=True)
+
+
+def notice_replaced(result: Path) -> None:
+    """Have the footage read again if a video has other content, even at its size and time: some cameras lack a clock."""
+    known = {Path(path): content for path, content, _ in _kept_videos(result) if content}
+    if any(path.exists() and content_id(path) != content for path, content in known.items()):
+        forget_files(Parts.of(result).footage)
 
 
 def recorded_videos(result: Path) -> list[Recorded]:

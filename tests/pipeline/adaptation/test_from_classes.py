@@ -147,7 +147,7 @@ def test_a_memory_is_a_model_of_its_own_that_comes_on_request_and_needs_video(vi
     assert part("adapted", "adapted").joinpath("run.json").read_bytes() == before
     cf.adapt(video, out="adapted", device="cpu", memory=False)
     assert not Path("adapted/models/memory").exists()
-    write_photos("photos", [f"{k}.jpg" for k in range(6)])
+    write_photos("photos", [f"{k}.jpg" for k in range(6)], upright=(1,))
     with pytest.raises(UserError, match="these are photos: leave out --memory"):
         cf.adapt("photos", classes=CLASSES, out="other", memory=True)
 
