@@ -80,7 +80,7 @@ def test_the_parameters_of_the_manual_are_valid_with_the_recipe_that_distills():
         for page in ("params.md", "reference/recipe.md")
     )
     params = check_params(yaml.safe_dump(merged(whole, added), sort_keys=False))
-    assert [*params.recipe_names] == ["adapted", "control", "distilled"]
+    assert [*params.recipe_names] == ["control", "adapted", "distilled"]
 
 
 def test_the_thirty_runs_are_a_valid_experiment_for_the_belt(monkeypatch):

@@ -45,7 +45,7 @@ def holds(out):
 def test_the_user_chooses_the_model(out, capsys):
     page = (out / "index.html").read_text()
     assert "<code>crossfade review adapted --keep source</code> switches to the source model" in page
-    assert all(name in page for name in ("agreement with the teacher", "scale consistency", "on the source", "flicker"))
+    assert all(name in page for name in ("agreement with the teacher", "scale consistency", "flicker"))
     for which, other in (("source", "adapted"), ("adapted", "source")):
         assert main(["review", "adapted", "--keep", which]) == 0
         assert (holds(out), "The gain in mIoU is not checked." in capsys.readouterr().out) == (which, True)

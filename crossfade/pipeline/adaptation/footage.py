@@ -42,7 +42,7 @@ def record_videos(result: Path, videos: Sequence[Path], config: FootageConfig) -
 
 
 def notice_replaced(result: Path) -> None:
-    """Have the footage read again if a video has other content, even at its size and time: some cameras lack a clock."""
+    """Read the footage again if a video has new content at the same size and time: some cameras lack a clock."""
     known = {Path(path): content for path, content, _ in _kept_videos(result) if content}
     if any(path.exists() and content_id(path) != content for path, content in known.items()):
         forget_files(Parts.of(result).footage)

@@ -20,7 +20,7 @@ from crossfade.datasets.given_labels import paths_of
 from crossfade.models.checkpoint_io import read_description
 from crossfade.pipeline.adaptation.adapt import adapt_footage
 from crossfade.pipeline.adaptation.answered import locator
-from crossfade.pipeline.adaptation.arguments import Arguments
+from crossfade.pipeline.adaptation.arguments import Arguments, recorded_arguments
 from crossfade.pipeline.adaptation.deliver import Adapted
 from crossfade.pipeline.adaptation.footage import present_videos
 from crossfade.pipeline.adaptation.layout import HISTORY, WORK, Parts, teacher_inputs
@@ -64,7 +64,7 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
         )
         space = replace(space, phrases=Understood.read(parts.teacher).given)
         target = Domain(clips, None, space, tuple(teacher_inputs(folder)["size"]), ("train",))
-        context = TeacherContext(space, out, parts.cache, choose_device(device))
+        context = TeacherContext(space, _root_of_paths(out), parts.cache, choose_device(device))
         footage = locator(out, present_videos(out), target)
         outlines = FoundationTeacher.load(options, context, folder).outlines(options, context, folder)
         corrector = Corrector(outlines, target, varied_frames(target, options.frames))
@@ -98,6 +98,13 @@ def with_regions(outlines: Outlines) -> Outlines:
     except DownloadError as error:
         _log.warning("the page asks about points in place of regions, because %s", error)
         return outlines
+
+
+def _root_of_paths(out: Path) -> Path:
+    """Return where the teacher's relative paths start: in the project, or else where `adapt` was typed."""
+    if (out / "dvc.yaml").is_file():
+        return out
+    return arguments.directory if (arguments := recorded_arguments(out, partly=True)) else Path()
 
 
 def _check(folder: Path, is_whole: bool) -> None:

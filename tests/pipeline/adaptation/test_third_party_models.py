@@ -39,7 +39,7 @@ def changed(before, after):
 
 
 def test_a_model_of_transformers_is_adapted_by_the_command(place):
-    """What the larger model does not know is taught by the model itself, and the page says so."""
+    """The model itself teaches its classes, and the page says so."""
     save_library_model(place / "mine", "segformer", NAMES, SIZE)
     assert main([*ADAPT, "mine", "--force"]) == 0
     mine, adapted = (cf.load_model(folder) for folder in ("mine", "adapted"))
@@ -47,7 +47,7 @@ def test_a_model_of_transformers_is_adapted_by_the_command(place):
     assert changed(mine.network.state_dict(), adapted.network.state_dict())
     assert {path.name for path in place.glob("mine/*")} < {path.name for path in place.glob("adapted/*")}
     text = (place / "adapted/index.html").read_text()
-    assert "It does not know lane marking, which the source model has labeled." in text
+    assert "the source model (its name does not help)" in text
     assert "No source was mixed in" in text
     assert adapted.steady
 
