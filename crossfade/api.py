@@ -480,7 +480,7 @@ def adapt(
         >>> module = nn.Sequential(nn.Conv2d(3, 8, 3, padding=1), nn.BatchNorm2d(8), nn.ReLU(), nn.Conv2d(8, 3, 1))
         >>> given = {"classes": ["road", "car", "sky"], "size": (48, 64)}
         >>> adapted = adapt(module, "drive.mp4", out="adapted", **given)  # doctest: +ELLIPSIS
-        footage: read 24 frames of 1 video, found 6 clips (24 frames), kept 6 of them (1 for validation)...
+        there is no source, so the model may forget: ...
         >>> module.load_state_dict(adapted.model.state_dict())
         <All keys matched successfully>
     """

@@ -91,7 +91,7 @@ def guess_table(
     for name in dict.fromkeys([*first, *built_in]):
         labels = reader.labels_by(read_table(name))
         space = next((space for space in spaces if space.knows(labels)), None)
-        if space is None or not _has_all_ids(space, labels, present):
+        if space is None or not _can_read(space, labels, present):
             continue
         for model, seen in zip(models, counts, strict=True):
             found = agreement(seen, model, space, labels, reader)
@@ -107,13 +107,16 @@ def guess_table(
     return next(name for name, share in shares.items() if share >= best - 0.01)
 
 
-def _has_all_ids(space: LabelSpace, labels: str, ids: np.ndarray) -> bool:
-    """Return whether the label mapping `labels` has an entry for each of `ids`."""
+def _can_read(space: LabelSpace, labels: str, ids: np.ndarray) -> bool:
+    """Return whether the label mapping `labels` has an entry for each of `ids`, and tells some of them apart.
+
+    One that takes all ids for the background would be confirmed by any model that finds nothing.
+    """
     try:
-        space.map(ids, labels, "")
+        mapped = space.map(ids, labels, "")
     except UserError:
         return False
-    return True
+    return len({*mapped[mapped != IGNORE]}) > 1 or np.count_nonzero(mapped != IGNORE) == 1
 
 
 def _can_be_mapped(model: Model, space: LabelSpace) -> bool:
