@@ -127,6 +127,12 @@ def test_a_model_that_sees_one_class_everywhere_contradicts_nothing():
     assert "warning" not in labeled([0, 0, 0, 13, 13], "cityscapes19", blind)[0]
 
 
+def test_a_model_that_finds_nothing_confirms_no_mapping_of_all_ids_to_the_background():
+    blind = perfect(["background", "apple", "leaf"], np.array([(0, 0, 0), (900, 900, 900), (900, 900, 900)]))
+    with pytest.raises(UserError, match="no built-in label mapping fits"):
+        labeled([0, 0, 0, 1, 2], model=blind)
+
+
 def test_init_checks_the_list_and_the_assumption_about_the_target(monkeypatch, capsys):
     def init(project, source, target, *words):
         for k in range(2):
