@@ -5,13 +5,13 @@ pairs:
   belt: {size: [240, 320]}   # height, width
 
 networks:
-  lite0: {kind: deeplab, encoder: tf_efficientnet_lite0, pretrained: true, output_stride: 32, skips: [16, 8, 4], channels: 96}
+  mobilenet: {preset: mobilenet}
   dinov2_small: {shrink: 1.0, pretraining: {training: &short {steps: 120, crop: [128, 128]}}}
 
 teachers:
   dinov2: {size: [288, 384], frames: 12, source_frames: 12}
 
-pretraining:           # this section and the next are for lite0
+pretraining:           # this section and the next are for mobilenet
   method: {name: supervised, domain: source}
   training:
     steps: 120
@@ -22,9 +22,9 @@ pretraining:           # this section and the next are for lite0
 adaptation: {steps: 120, batch: 4, crop: [128, 160], optimizer: *rates}
 
 recipes:               # all are scored with temporal smoothing (`steady`), which the presets switch on
-  source_only: {network: lite0, steady: true, method: {name: supervised, domain: source}, training: {steps: 0}}
+  source_only: {network: mobilenet, steady: true, method: {name: supervised, domain: source}, training: {steps: 0}}
   stcl:                # a reduced STCL on single frames, with its own EMA teacher
-    network: lite0
+    network: mobilenet
     steady: true
     method:
       name: stcl
@@ -37,6 +37,6 @@ recipes:               # all are scored with temporal smoothing (`steady`), whic
   adapted: {training: *short}
   control: {training: {<<: *short, steps: 240}}
   oracle:              # the only one that reads the footage's labels, with the loss of the default recipe
-    network: lite0
+    network: mobilenet
     steady: true
     method: {name: supervised, domain: target, class_balance: 0.25, dice_weight: 1.0}

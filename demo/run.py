@@ -13,7 +13,6 @@ import yaml
 
 import crossfade as cf
 from crossfade.cli.command import run
-from crossfade.core.errors import DownloadError
 from crossfade.data import visualization
 from crossfade.datasets.inspection import Side
 from crossfade.media.video.writer import BROWSER_CODEC, VideoWriter
@@ -22,37 +21,12 @@ from crossfade.pipeline.adaptation.plan import as_text
 from crossfade.pipeline.config.presets import merged
 from crossfade.pipeline.config.project import create_project
 from crossfade.pipeline.config.schema import read_params
-from crossfade.teachers.names.siglip import SIGLIP
-from crossfade.teachers.regions.sam import SAM
 from examples import render_belt
 
 CHANGES = Path(__file__).absolute().with_name("changes.yaml")
 PAIR, VIDEO = "belt", Path("before_after.mp4")
-SHOWN = {"adapted": "control", "stcl": "source_only"}
-"""The video shows the first of these recipes that the project has, beside the same network on the source alone."""
+SHOWN = {"control": "trained in the simulator", "adapted": "adapted, without labels"}
 UNPLANNED = "# The demo plans its experiment after it has rendered the data.\n"
-ON_DINOV2 = ("dinov2", "dinov2_small", "adapted", "control")
-"""The entries that need the downloads."""
-
-
-def has_downloads() -> bool:
-    """Download what the teacher needs, unless it is cached, or else say what the demo does without it."""
-    try:
-        cf.load_model("street-dinov2")  # which is a head on DINOv2-small
-        SAM.folder("sam2.1-tiny", Path())
-        SIGLIP.folder("siglip2-base", Path())
-    except DownloadError as error:
-        print(f"{error}\nThe demo runs without the default recipe, which gains most. Run it again with a network.")
-        return False
-    return True
-
-
-def without_teacher(experiment: str) -> str:
-    """Remove all that needs DINOv2 from the text of the experiment."""
-    values = yaml.safe_load(experiment) | {"continued": {}}
-    for section in ("networks", "teachers", "recipes"):
-        values[section] = {name: entry for name, entry in values[section].items() if name not in ON_DINOV2}
-    return yaml.safe_dump(values, sort_keys=False, default_flow_style=None)
 
 
 def planned(data: Path) -> str:
@@ -64,7 +38,7 @@ def planned(data: Path) -> str:
     return as_text("Fruit on a conveyor belt, from a plain simulator to footage with textures and shadows", values)
 
 
-def set_up(project: Path, is_online: bool) -> None:
+def set_up(project: Path) -> None:
     """Make what is missing of the project. An edited params.yaml stays."""
     params = project / "params.yaml"
     if not params.is_file():
@@ -73,17 +47,14 @@ def set_up(project: Path, is_online: bool) -> None:
         subprocess.run(["git", "init", "--quiet", project], check=True)  # DVC skips what an outer repository ignores
         (project / "paths.yaml").write_text("source: {root: data/sim}\ntarget: {root: data/footage}\n")
         render_belt.main(str(project / "data"), scored_clips=2, scored_frames=24)
-    whole = planned(project / "data")
-    if is_new or params.read_text() in (UNPLANNED, whole, without_teacher(whole)):
-        params.write_text(whole if is_online else without_teacher(whole))
+    if is_new or params.read_text() == UNPLANNED:
+        params.write_text(planned(project / "data"))
 
 
-def write_video(recipe: str) -> None:
-    """Show a video that no training has seen, as the source model and an adapted one segment it."""
-    params, control = read_params(), SHOWN.get(recipe)
-    names = control if control in params.recipe_names else "source_only", recipe
-    models = [cf.load_model(f"{PAIR}/{name}/seed-{params.seeds[0]}") for name in names]
-    titles, colors = ["footage", "trained in the simulator", "adapted, without labels"], models[0].colors
+def write_video() -> None:
+    """Show a video that no training has seen, as the control and the adapted model segment it."""
+    models = [cf.load_model(f"{PAIR}/{name}/seed-{read_params().seeds[0]}") for name in SHOWN]
+    titles, colors = ["footage", *SHOWN.values()], models[0].colors
     with VideoWriter(VIDEO, render_belt.RATE, BROWSER_CODEC) as writer:
         for found in zip(*(cf.predict(model, "data/belt.mp4", steady=True) for model in models), strict=True):
             painted = [visualization.overlay(each.frame, each.labels, colors, 0.75) for each in found]
@@ -97,13 +68,12 @@ def main() -> int:
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     project = Path(sys.argv[1])
-    set_up(project, has_downloads())
+    set_up(project)
     sys.stdout.flush()
     with chdir(project):
         if status := subprocess.run(["crossfade", "run"], check=False).returncode:
             return status
-        recipes = read_params().recipe_names
-        write_video(next((name for name in SHOWN if name in recipes), recipes[-1]))
+        write_video()
         print(f"\n{Path('artifacts/reports', PAIR, 'comparison.txt').read_text()}")
     print(f"video:   {project / VIDEO}")
     print(f"report:  {project}/artifacts/reports/{PAIR}/index.html")

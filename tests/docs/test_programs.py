@@ -6,7 +6,6 @@ import re
 import subprocess
 import sys
 from pathlib import Path
-from unittest.mock import Mock
 
 import matplotlib
 import numpy as np
@@ -16,7 +15,6 @@ from helpers.manual import PAGES, PARAMS, PROJECT, SIZE
 from safetensors.numpy import load_file
 
 from crossfade.cli.main import main
-from crossfade.core.errors import DownloadError
 from crossfade.media.video.reader import open_frames
 from crossfade.pipeline.config.presets import merged
 from crossfade.pipeline.config.schema import check_params, read_params
@@ -127,18 +125,14 @@ def test_the_python_of_a_page_runs(page, project, monkeypatch, capsys):
     assert re.match(EXPECTED[page.stem], printed[-1])
 
 
-def test_the_demo_says_what_it_does_without_a_network_and_keeps_an_edited_experiment(tmp_path, monkeypatch, capsys):
+def test_the_demo_keeps_an_edited_experiment(tmp_path, monkeypatch):
     demo, file = importlib.import_module("demo.run"), tmp_path / "params.yaml"
     render = demo.render_belt.render_clips
     monkeypatch.setattr(
         demo.render_belt, "render_clips", lambda *given, clips, **named: render(*given, clips=2, **named)
     )
-    monkeypatch.setattr(demo.cf, "load_model", Mock(side_effect=DownloadError("there is no connection")))
-    demo.set_up(tmp_path, demo.has_downloads())
-    assert "there is no connection\nThe demo runs without the default recipe" in capsys.readouterr().out
-    assert [*read_params(file).recipe_names] == ["source_only", "stcl", "oracle"]
-    demo.set_up(tmp_path, True)
-    assert "adapted" in read_params(file).recipe_names
+    demo.set_up(tmp_path)
+    assert [*read_params(file).recipe_names] == ["source_only", "stcl", "adapted", "control", "oracle"]
     file.write_text(file.read_text().replace("seeds: [0]", "seeds: [7]"))
-    demo.set_up(tmp_path, True)
+    demo.set_up(tmp_path)
     assert [*read_params(file).seeds] == [7]
