@@ -151,7 +151,7 @@ def test_a_steady_recipe_trains_the_same_weights_and_is_scored_steady(project):
     assert plain.description["weights"] == steady.description["weights"]
     score(place, params, "toys", "steady", 0, "cpu")
     strip, *_ = json.loads((place.evaluation("toys", "steady", 0) / "index.json").read_text())["strips"]
-    assert [*strip["panels"]] == ["frame", "truth", "source model", "steady"]
+    assert [*strip["panels"]] == ["frame", "truth", "steady"]  # a control is shown alone
     assert json.loads(place.metrics("toys", "steady", 0).read_text())["steady"]
 
 
