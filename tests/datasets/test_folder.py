@@ -245,9 +245,9 @@ def test_other_tables_of_ids(tmp_path):
     manifest = prepared(root, table="labelmap.txt")
     assert sorted(json.loads(manifest.labels).values()) == ["car", "street"]
     raw = parse(experiment_text("street"))
-    raw["data_sets"]["street_plain"] = {"kind": "folder", "root": str(root), "table": "labelmap.txt"}
+    raw["data_sets"]["street_plain"] = {"kind": "folder", "table": "labelmap.txt"}
     with pytest.raises(UserError, match=r"data_sets\.street_plain: 'street' in the class list .* of camvid11"):
-        check_params(json.dumps(raw))
+        check_params(json.dumps(raw), {"street_plain": {"root": str(root)}})
 
 
 def test_a_folder_of_videos(tmp_path):

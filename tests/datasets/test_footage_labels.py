@@ -184,14 +184,15 @@ def test_a_class_that_the_pair_lacks_is_refused_at_once(tmp_path):
     path = tmp_path / "mine.json"
     path.write_text('{"0": "Road", "1": "pedestrian"}')
     raw = parse(experiment_text("footage"))
-    raw["data_sets"]["footage"] |= {"videos": "*.mp4", "labels": {"folder": str(tmp_path), "table": str(path)}}
+    raw["data_sets"]["footage"] |= {"labels": {"folder": str(tmp_path), "table": str(path)}}
+    paths = {"footage": {"videos": "*.mp4"}}
     with pytest.raises(
         UserError, match=r"'pedestrian' in .*mine\.json is not a class of cityscapes19; did you mean 'person'\?"
     ):
-        check_params(json.dumps(raw))
+        check_params(json.dumps(raw), paths)
     path.write_text('{"0": "Road", "1": "sidewlk"}')
     with pytest.raises(UserError, match="did you mean 'sidewalk'"):
-        check_params(json.dumps(raw))
+        check_params(json.dumps(raw), paths)
     path.write_text('{"0": "Road", "1": "Person"}')
     check_params(json.dumps(raw))
 

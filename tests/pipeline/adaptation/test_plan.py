@@ -104,7 +104,11 @@ def test_more_minutes_bring_more_steps_and_more_labeled_frames():
 
 @pytest.mark.parametrize(("frames", "on_gpu"), [(100, 1200), (1200, 4000), (9000, 8000), (None, 8000)])
 def test_a_gpu_distills_as_long_as_the_footage_warrants(frames, on_gpu):
-    options = {"classes": ["reef", "fish"], "distill": True, "opened": [SimpleNamespace(count=frames, rate=1.0)]}
+    options = {
+        "classes": ["reef", "fish"],
+        "distill": True,
+        "opened": [SimpleNamespace(count=frames, rate=1.0, are_photos=False)],
+    }
     found = [settings(budget=budget, **options).distilled.training["steps"] for budget in ("laptop", "gpu")]
     assert found == [1200, on_gpu]
 
@@ -112,7 +116,7 @@ def test_a_gpu_distills_as_long_as_the_footage_warrants(frames, on_gpu):
 @pytest.mark.parametrize(("other", "is_varied"), [("background", True), ("no fish", True), ("reef", False)])
 def test_without_a_source_a_distilled_model_gets_other_backgrounds(other, is_varied):
     method = settings(
-        classes=[other, "fish"], distill=True, opened=[SimpleNamespace(count=9, rate=1.0)]
+        classes=[other, "fish"], distill=True, opened=[SimpleNamespace(count=9, rate=1.0, are_photos=False)]
     ).distilled.method
     assert (method.shapes > 0, method.start_share > 0) == (is_varied, is_varied)
 
@@ -122,7 +126,9 @@ def test_without_a_source_a_distilled_model_gets_other_backgrounds(other, is_var
     [(["background", "fish"], True), (["reef", "fish"], False), (["background", "person", "car"], False)],
 )
 def test_a_distilled_encoder_learns_objects_slowly_unless_it_starts_from_the_street_model(classes, is_slower):
-    distilled = settings(classes=classes, distill=True, opened=[SimpleNamespace(count=9, rate=1.0)]).distilled
+    distilled = settings(
+        classes=classes, distill=True, opened=[SimpleNamespace(count=9, rate=1.0, are_photos=False)]
+    ).distilled
     assert (distilled.training["optimizer"]["encoder_multiplier"] < 1) == is_slower
 
 
@@ -191,7 +197,7 @@ def test_an_earlier_student_of_small_frames_is_distilled_at_the_same_size_as_a_n
     tiny = cf.load_model("tiny-random")
     description = tiny.description | {"model": frozen.model_dump()}
     earlier = replace(tiny, network=build_video_network(frozen, 11), size=(352, 480), description=description)
-    config = settings(earlier, distill=True, opened=[SimpleNamespace(count=9, rate=1.0)])
+    config = settings(earlier, distill=True, opened=[SimpleNamespace(count=9, rate=1.0, are_photos=False)])
     assert (config.size, config.distilled.size) == ((352, 480), (320, 416))
 
 
