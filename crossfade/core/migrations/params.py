@@ -125,6 +125,8 @@ def _keep_defaults(params: Entry) -> None:
             teacher.setdefault("street_head", True)
     for section in ("recipes", "continued"):
         for _, recipe in _entries(params, section):
+            if recipe.get("control") == "detail_source" and "detail_source" not in dict(_entries(params, "recipes")):
+                del recipe["control"]  # the user has removed the control that `init` wrote
             method = recipe["method"] if isinstance(recipe.get("method"), dict) else {}
             by_preset = recipe.get("preset") in FROM_THE_VOTE
             name = method.get("name", "mean_teacher" if by_preset or recipe.get("preset") == "tuned_source" else None)

@@ -148,3 +148,9 @@ def test_a_continued_recipe_gets_its_name_and_follows_the_notes(project, has_rea
         (notes,) = repo.add("artifacts/trained/own/seed-0")
     expected = notes.outs[0].hash_info.value if has_read == "present" else "earlier"
     assert [each["md5"] for each in stage["deps"]] == [expected]
+
+
+@pytest.mark.parametrize("others", [{}, {"detail_source": {}}])
+def test_a_control_that_the_user_has_removed_is_no_longer_named(others):
+    old = {"recipes": {"detail_stcl": {"control": "detail_source"}} | others, "continued": []}
+    assert ("control" in upgraded_params(old)["recipes"]["detail_stcl"]) == bool(others)

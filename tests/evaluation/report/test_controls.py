@@ -92,6 +92,6 @@ def test_mlflow_gets_the_same_numbers(tmp_path, monkeypatch):
     tracker.tags.assert_any_call({"control/adapted": "plain"})
 
 
-def test_a_control_that_is_no_recipe_is_refused(tmp_path):
-    with pytest.raises(UserError, match="name another recipe of the network 'large', or remove the key"):
-        compared(tmp_path, control="removed")
+def test_a_script_may_remove_the_control_that_init_has_written(tmp_path):
+    found = compared(tmp_path, control="control")
+    assert "adapted" not in percent(found, found.gain)
