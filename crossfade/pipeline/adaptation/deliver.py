@@ -92,7 +92,7 @@ def deliver(
     taught = [point.place for point in located.labeled.values()] + labeled_elsewhere(clips.root, pair.evaluation.videos)
     findings, changes = compare(before, after, None if beside_control else parts.teacher, project, taught)
     small = project.model(DISTILLED) if _is_trained(project, DISTILLED) else None
-    tradeoff = small and Tradeoff.of(after, small, pair.evaluation, videos[paths[0]], device)
+    tradeoff = Tradeoff.of(after, small, pair.evaluation, videos[paths[0]], device) if small else None
     used, has_memory = learned(located.labeled, clips, labels.summary), _is_trained(project, MEMORY)
     with replacing_result(out) as new:
         filmed = None if beside_control else before  # two models on DINOv2 would double the time
@@ -122,7 +122,7 @@ def deliver(
     return Adapted(
         out, out / PAGE, out / VIDEO, ADAPTED, report.kept == "adapted", {ADAPTED: report.verdict},
         held_out if beside_control else shown.shares, loaded[report.kept], report.summary,
-        distilled=small and model_folder(out, "distilled"), tradeoff=tradeoff,
+        distilled=model_folder(out, "distilled") if small else None, tradeoff=tradeoff,
         memory=model_folder(out, "memory") if has_memory else None,
     )  # fmt: skip
 

@@ -268,7 +268,8 @@ def _sections(values: Values, given: Given, data_sets: Values) -> Values:
     if CONTROL in entries:
         recipes = {CONTROL: {"network": name, **entries[CONTROL]}, ADAPTED: recipes[ADAPTED] | {"control": CONTROL}}
     wanted = [key for key, is_wanted in ((DISTILLED, given.distill), (MEMORY, given.memory)) if is_wanted]
-    pair = {"source": SOURCE if SOURCE in data_sets else NO_SOURCE, "target": target, "label_space": space.name}
+    source = SOURCE if SOURCE in data_sets else NO_SOURCE
+    pair: Values = {"source": source, "target": target, "label_space": space.name}
     pair |= {"size": values["size"], "evaluate_on": given.scored} | ({} if given.flip is None else {"flip": given.flip})
     pair["evaluation"] = {"domain_gap": False}  # it takes minutes with DINOv2
     return {

@@ -478,7 +478,7 @@ def _add_paths(raw: dict[str, Any], paths: Paths) -> None:
 
 def _add_start_models(raw: dict[str, Any], root: Path) -> None:
     """Fill in, from the model's own configuration, each network that has a `start` model but no `kind`."""
-    networks = {f"networks.{name}": section for name, section in _entries(raw, "networks").items()}
+    networks: dict[str, Any] = {f"networks.{name}": section for name, section in _entries(raw, "networks").items()}
     networks |= {f"continued.{name}.network": each.get("network") for name, each in _entries(raw, "continued").items()}
     for where, section in networks.items():
         if isinstance(section, dict) and isinstance(section.get("start"), str) and "kind" not in section:
