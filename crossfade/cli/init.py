@@ -68,7 +68,7 @@ def main(options: argparse.Namespace) -> int:
         own = _plan(options)
         text, paths = own.plan.text, {key: within_project(each, options.folder) for key, each in own.plan.paths.items()}
     if options.result is not None:
-        from crossfade.pipeline.adaptation.project import project_from
+        from crossfade.pipeline.adaptation.from_result import project_from
 
         files = project_from(options.result, options.folder)
     else:

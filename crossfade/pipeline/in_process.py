@@ -8,7 +8,7 @@ from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import run_stage, stages_of
-from crossfade.pipeline.unrecorded_results import entered_into_graph, remove_recorded
+from crossfade.pipeline.unrecorded_results import entered_into_graph
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
 
@@ -42,4 +42,3 @@ def run_stages(
                 outputs.append(workspace.evaluation(pair, recipe, seed))
         outputs.append(compare_pair(workspace, params, pair))
         record_report(pair, outputs[-1])
-    remove_recorded(workspace)  # within a stage of the user's own graph, trainings keep their checkpoints until then

@@ -97,7 +97,7 @@ def keep_until_recorded(workspace: Workspace, checkpoints: Path, fingerprint: st
 
     Checkpoints with another fingerprint are deleted now. Outside a DVC stage, all of them are.
     """
-    if "DVC_STAGE" not in os.environ:  # outside DVC, nothing can remove the model
+    if "DVC_STAGE" not in os.environ or not (workspace.root / "dvc.yaml").is_file():  # no lock will list it
         shutil.rmtree(checkpoints, ignore_errors=True)
         return
     for file in checkpoints.glob("*-*"):

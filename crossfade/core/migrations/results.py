@@ -2,6 +2,7 @@
 
 import shutil
 from pathlib import Path
+from typing import Any
 
 from crossfade.core.files import read_note, write_json
 from crossfade.core.results import locked
@@ -40,13 +41,15 @@ def upgrade_result(result: Path) -> None:
             _note_videos(work)
             # Without a record, the clips would count as those of any videos.
             write_json(artifacts / "data/.footage.made_of.json", {"inputs": None, "result": None})
-        if arguments.get("values", {}).get("student") == "dinov2-detail":
-            arguments["values"]["student"] = None
-            write_json(work / "arguments.json", arguments, checked=True)
         for name, place in places.items():
             if (work / name).exists() and not place.exists():
                 place.parent.mkdir(parents=True, exist_ok=True)
                 (work / name).rename(place)
+
+
+def upgraded_arguments(values: dict[str, Any]) -> dict[str, Any]:
+    """Return the recorded arguments of an adaptation, with the default student in the place of a retired one."""
+    return values | {"student": None} if values.get("student") == "dinov2-detail" else values
 
 
 def remove_replaced(result: Path) -> None:

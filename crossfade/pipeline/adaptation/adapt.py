@@ -110,7 +110,7 @@ def adapt_footage(
         UserError: a video cannot be read, `out` holds something else or another process works in it, there is too
             little footage, or nothing can teach the classes.
     """
-    _check_out(out, model)
+    _check_out(out, model, videos)
     typed = {
         "minutes": None if minutes == DEFAULT_MINUTES else minutes, "steps": steps, "model": model, "classes": classes,
         "model_options": model_options, "teacher": teacher, "source": source, "labels": labels, "table": table,
@@ -242,8 +242,10 @@ def _fitting_budget(device: torch.device) -> str:
     return "laptop"
 
 
-def _check_out(out: Path, model: str | Model | None) -> None:
-    """Raise a UserError if the result's folder holds the source model, or something else than an earlier result."""
+def _check_out(out: Path, model: str | Model | None, videos: Sequence[str]) -> None:
+    """Raise a UserError if the result's folder is an input, or holds something else than an earlier result."""
+    if any(not is_address(str(video)) and expanded(video).resolve() == out.resolve() for video in videos):
+        raise UserError(f"{out} is both the footage and --out, whose own videos would be read: choose another --out")
     if isinstance(model, str):
         folder = expanded(model).resolve()
         if folder == out.resolve() or (folder.exists() and folder.is_relative_to(out.resolve())):

@@ -8,6 +8,7 @@ from shlex import join
 from typing import Any, NamedTuple
 
 from crossfade.core.files import read_note, write_json
+from crossfade.core.migrations.results import upgraded_arguments
 from crossfade.core.yaml_files import parse, read_text
 from crossfade.datasets.given_labels import STREETS, GivenLabels, ids_of, names_streets, paths_of
 from crossfade.models.frozen.features import FEATURES
@@ -73,7 +74,8 @@ def recorded_arguments(out: Path, partly: bool = False) -> Arguments | None:
     if known is None or (known.get("objects") and not partly):
         return None
     places = [*(out.resolve() / each for each in known["directories"]), Path.cwd()]  # it may have moved with the result
-    return Arguments(known["values"], next(filter(Path.is_dir, places)).resolve(), known.get("objects", ()))
+    directory = next(filter(Path.is_dir, places)).resolve()
+    return Arguments(upgraded_arguments(known["values"]), directory, known.get("objects", ()))
 
 
 def present_place(out: Path, former: Path) -> Path:

@@ -51,7 +51,7 @@ def check_teachable(teacher: Mapping[str, Any], given: Given) -> None:
     if lacking and not has_model and teacher.get("names"):
         print(
             f"only clicks can teach {', '.join(lacking)}, whose names say nothing about their looks: "
-            "`crossfade review --teach` opens the result for that"
+            "`crossfade review` opens the result for that"
         )
     elif len(lacking) == len(space.classes) or (lacking and not has_model):
         raise UserError(

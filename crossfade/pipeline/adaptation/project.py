@@ -1,35 +1,31 @@
-"""The project in the folder of a result: write its plan, read what its stages have made, and copy its settings."""
+"""The project in the folder of a result: write its plan and its settings, and read what its stages have made."""
 
 import logging
+import os
 import shutil
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
 
-from crossfade.core.errors import UserError
 from crossfade.core.files import atomic_path, read_note, remove_leftovers, sha256, write_json
 from crossfade.core.readable import discard_unreadable
 from crossfade.core.steps import make_once
 from crossfade.core.versions import options_of
-from crossfade.core.yaml_files import FILE, parse, read_text
-from crossfade.datasets.places import make_portable, with_places, within_project
+from crossfade.core.yaml_files import FILE, read_text
+from crossfade.datasets.places import within_project
 from crossfade.models.checkpoint_io import Model, load_model
 from crossfade.models.third_party import remember_module, write_start
 from crossfade.models.weight_files import module_hash
-from crossfade.pipeline.adaptation.arguments import link_features, present_place, recorded_arguments
-from crossfade.pipeline.adaptation.footage import present_videos
-from crossfade.pipeline.adaptation.layout import WORK, Parts
+from crossfade.pipeline.adaptation.layout import WORK
 from crossfade.pipeline.adaptation.plan import Plan, as_text
 from crossfade.pipeline.adaptation.start import Start
 from crossfade.pipeline.adaptation.without_checksums import data_set_seems_whole
 from crossfade.pipeline.config import paths
-from crossfade.pipeline.config.project import create_project, update_project
+from crossfade.pipeline.config.project import complete_project
 from crossfade.pipeline.config.schema import Params, read_params
-from crossfade.pipeline.config.students import FOOTAGE, PAIR, START, TEACHER
+from crossfade.pipeline.config.students import PAIR, START
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.teach import teacher_context
 from crossfade.pipeline.workspace import Workspace
-from crossfade.teachers.answers.file import ANSWERS, read_answers
 from crossfade.teachers.base import TeacherContext
 from crossfade.training.config import Runtime
 
@@ -95,15 +91,16 @@ def write_project(out: Path, plan: Plan, start: Start, runtime: Runtime, workers
 def _write_params(out: Path, text: str) -> None:
     """Write params.yaml and the project's other files. One that the planner has not written is kept beside it."""
     file, note = out / FILE, out / WORK / PLANNED
-    if file.is_file() and read_text(file) != text and sha256(file) != (read_note(note) or {}).get("sha256"):
-        shutil.copyfile(file, out / BACKUP)
-        _log.warning("%s is planned anew; as it was, it is in %s, and dvc repro runs it without planning", file, BACKUP)
-    if not (out / "dvc.yaml").is_file():
-        file.unlink(missing_ok=True)
-        create_project(out, text=text)
-    elif not file.is_file() or read_text(file) != text:
+    if not file.is_file() or read_text(file) != text:
+        is_project = note.is_file() or (out / "dvc.yaml").is_file()
+        if is_project and file.is_file() and sha256(file) != (read_note(note) or {}).get("sha256"):
+            shutil.copyfile(file, out / BACKUP)
+            _log.warning("%s is planned anew: to run yours, copy it back from %s, and type dvc repro", file, BACKUP)
         with atomic_path(file) as temporary:
             temporary.write_text(text, encoding="utf-8")
+    # As the output of a stage of the user's own graph, a project of DVC would be recorded as an empty folder.
+    if not (out / ".crossfade.json").is_file() and "DVC_STAGE" not in os.environ:
+        complete_project(out)
     if read_note(note) != (planned := {"sha256": sha256(file)}):
         write_json(note, planned, checked=True)
 
@@ -126,38 +123,3 @@ def write_settings(file: Path, params: Params) -> None:
         recipe["training"] = params.training_of(name).model_dump(mode="json")
     with atomic_path(file) as temporary:
         temporary.write_text(as_text(f"The values of {FILE}, with all defaults. No stage reads it", content), "utf-8")
-
-
-def project_from(result: Path, folder: Path) -> list[Path]:
-    """Create a project that trains the model of a result again, with its answers and features; returns its files.
-
-    Raises:
-        UserError: the result lacks its settings or its videos, or the folder is a project already.
-    """
-    cache, arguments = Parts.of(result).cache, recorded_arguments(result, partly=True)
-    if not (result / FILE).is_file() or not (result / paths.FILE).is_file():
-        raise UserError(f"{result} has no {FILE} or no {paths.FILE}: repeat crossfade adapt, which writes both")
-    sections, places = parse(read_text(result / FILE)), paths.read_paths(result / paths.FILE)
-    places[FOOTAGE]["videos"] = [*map(str, present_videos(result))]
-    for name, section in sections["data_sets"].items():
-        make_portable(section, places.setdefault(name, {}))
-        places[name] = within_project(with_places(places[name], partial(present_place, result)), folder)
-    teacher, directory = sections["teachers"][TEACHER], arguments.directory if arguments else Path.cwd()
-    for key in {"names", "regions", "folder"} & teacher.keys():  # they may name files
-        if teacher[key] is not None and (directory / teacher[key]).exists():
-            teacher[key] = str((directory / teacher[key]).absolute())
-    if has_model := (model := Path(teacher.get("folder") or "")).is_absolute() and model.is_dir():
-        teacher["folder"] = f"teacher_model/{model.name}"
-    if any(each.taught for each in read_answers(result / ANSWERS)):
-        teacher["answers"] = ANSWERS
-    files = create_project(folder, text=as_text(f"The recipe of {result.absolute().name!a} as a project", sections))
-    paths.write_paths(places, folder / paths.FILE)
-    if teacher.get("answers") == ANSWERS:
-        shutil.copyfile(result / ANSWERS, folder / ANSWERS)
-    if "source_model" in teacher:
-        shutil.copytree(result / START, folder / START)
-    if has_model:
-        shutil.copytree(model, folder / teacher["folder"], ignore=shutil.ignore_patterns(".*"))
-    link_features(cache, Workspace(folder).predictions)
-    update_project(folder)  # the result may be of an earlier release
-    return files

@@ -83,7 +83,7 @@ class Start:
                 raise UserError(f"--{others[0]} describes a model of your own: give it with --model, or leave this out")
             space = _own_space(listed, added)
             if space.added:
-                print(f"added in crossfade review --teach: {', '.join(space.added)}")
+                print(f"added in crossfade review: {', '.join(space.added)}")
             alone = "" if has_source and student in (None, TUNED) else ", and no source model"
             print(f"{len(space.classes)} classes{alone}: {', '.join(space.classes)}", flush=True)
             return cls(space, None, None, student or (TUNED if has_source else FROZEN), size)

@@ -1,4 +1,4 @@
-"""Open the teacher of a result for a lesson (`crossfade review --teach`), and adapt again with what it has learned."""
+"""Open the teacher of a result for a lesson (`crossfade review`), and adapt again with what it has learned."""
 
 import logging
 from collections.abc import Sequence

@@ -55,17 +55,23 @@ def create_project(folder: Path, experiment: str = DEFAULT, text: str | None = N
         UserError: the folder already has one of these files.
     """
     text = text or experiment_text(experiment)
-    files = dict(_project_files())
-    for name in (Path("params.yaml"), *files):
+    files = [FILE, *dict(_project_files())]
+    for name in files:
         if (folder / name).exists():
             raise UserError(f"{folder / name} exists already: choose a folder that is not yet a project")
-    for name, source in files.items():
-        _copy(source, folder / name)
-    with atomic_path(folder / "params.yaml") as temporary:
+    with atomic_path(folder / FILE) as temporary:
         temporary.write_text(text, encoding="utf-8")
+    complete_project(folder)
+    return files
+
+
+def complete_project(folder: Path) -> None:
+    """Give a folder with a params.yaml those files of a project that it lacks, and a git repository if it needs one."""
+    for name, source in _project_files():
+        if not (folder / name).exists():
+            _copy(source, folder / name)
     _record(folder)
     _use_git(folder)
-    return [Path("params.yaml"), *files]
 
 
 def update_project(folder: Path) -> Update:
@@ -160,10 +166,11 @@ def _project_files() -> Iterator[tuple[Path, Path]]:
 
 
 def _use_git(folder: Path) -> None:
-    """Run `git init` unless the folder is in a repository; if git is missing, configure DVC to work without it."""
+    """Run `git init` unless a repository can track the folder; without git, configure DVC to do without it."""
     try:
-        inside = ["git", "-C", str(folder), "rev-parse", "--is-inside-work-tree"]
-        if subprocess.run(inside, capture_output=True, check=False).returncode:
+        command = ["git", "-C", str(folder), "check-ignore", "dvc.yaml"]
+        ignored = subprocess.run(command, capture_output=True, check=False)
+        if ignored.returncode != 1:  # 0: DVC would refuse the ignored file; 128: there is no repository
             subprocess.run(["git", "init", "-q", str(folder)], capture_output=True, check=True)
     except (OSError, subprocess.CalledProcessError):
         (folder / ".dvc" / "config.local").write_text("[core]\n    no_scm = true\n", encoding="utf-8")

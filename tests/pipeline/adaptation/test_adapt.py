@@ -3,6 +3,7 @@
 import json
 import runpy
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 from unittest.mock import Mock
@@ -140,6 +141,24 @@ def test_without_the_extras_all_stages_have_run(out):
     assert weights(part(out, "adapted")) == weights(out) != module_hash(cf.load_model("street-lite0").network)
     assert (out / "artifacts/reports/own/index.html").is_file()
     assert not any((out / name).exists() for name in ("dvc.lock", "mlflow.db"))
+
+
+def test_within_a_stage_of_the_user_the_result_is_a_plain_folder(out, monkeypatch):
+    """DVC would record a project as an empty output."""
+    monkeypatch.setenv("DVC_STAGE", "mine")
+    assert main([*ADAPT, "--out", "plain", "--force"]) == 0
+    assert cf.load_model("plain").classes == cf.load_model(out).classes
+    assert not [*Path("plain").glob("*dvc*"), *Path("plain").rglob("*.ckpt")]
+
+
+def test_a_result_that_git_ignores_gets_a_repository_and_keeps_the_users_files(out):
+    subprocess.run(["git", "init", "-q"], check=True)
+    Path(".gitignore").write_text("runs/\n")
+    Path("runs/first").mkdir(parents=True)
+    Path("runs/first/.gitignore").write_text("mine\n")
+    assert main([*ADAPT, "--out", "runs/first", "--force"]) == 0
+    assert Path("runs/first/.gitignore").read_text() == "mine\n"
+    assert Path("runs/first/.git").is_dir()
 
 
 def test_an_edited_plan_is_kept_beside_the_new_one(out, caplog):
@@ -316,6 +335,7 @@ def test_adapt_refuses_unusable_inputs(out, capsys):
     Path("mine/thesis.txt").write_text("do not delete")
     for words, sentence in (
         ("drive.mp4 --out mine", "is not the result of an earlier `crossfade adapt`"),
+        ("adapted --out adapted", "is both the footage and --out"),
         ("absent.mp4 --out new", "there is nothing at"),
         ("drive.mp4 --out new --minutes 0", "'0' is not a number above 0"),
         ("drive.mp4 --out new --model mine", "is not a model folder"),
