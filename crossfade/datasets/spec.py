@@ -23,7 +23,7 @@ def input_paths(config: BaseModel) -> Iterator[tuple[str, Path]]:
         return
     root = expanded(config.root)
     yield "root", root
-    for key in config.model_fields.keys() - FolderConfig.model_fields.keys():
+    for key in sorted(config.model_fields.keys() - FolderConfig.model_fields.keys()):  # versions hash this order
         value = getattr(config, key)
         if isinstance(value, Path):
             yield key, root / expanded(value)

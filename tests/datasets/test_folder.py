@@ -16,6 +16,8 @@ from crossfade.core.yaml_files import parse
 from crossfade.data.checks import count_classes
 from crossfade.data.label_space import load_label_space
 from crossfade.datasets import prepare_data_set
+from crossfade.datasets.folder.config import OwnFolderConfig
+from crossfade.datasets.spec import input_paths
 from crossfade.labels.classes.class_list import ClassList, read_classes
 from crossfade.pipeline.config.experiments import experiment_text
 from crossfade.pipeline.config.schema import Pair, check_params
@@ -332,3 +334,8 @@ def test_a_part_of_a_source_has_each_object_of_a_loop_and_a_rare_one(tmp_path, c
     assert "31 of the 120 frames are used; for more" in capsys.readouterr().out
     assert len(prepared(root, frames=120, **options).videos) == 120
     assert "for more" not in capsys.readouterr().out
+
+
+def test_the_files_of_a_version_have_the_same_order_in_every_process(tmp_path):
+    config = OwnFolderConfig(root=tmp_path, train_labels=tmp_path / "few", labels=tmp_path / "scored")
+    assert [key for key, _ in input_paths(config)] == ["root", "labels", "train_labels"]
