@@ -138,7 +138,7 @@ def test_a_frozen_student_is_adapted_further_as_a_source_model(video):
     assert "the source model" in part("further", "labels").joinpath("labels.json").read_text()
 
 
-def test_a_memory_is_a_model_of_its_own_that_comes_on_request_and_needs_video(video):
+def test_a_memory_is_a_model_of_its_own_that_comes_on_request(video):
     assert not Path("adapted/models/memory").exists()
     before = part("adapted", "adapted").joinpath("run.json").read_bytes()
     adapted = cf.adapt(video, out="adapted", device="cpu", memory=True)
@@ -147,7 +147,12 @@ def test_a_memory_is_a_model_of_its_own_that_comes_on_request_and_needs_video(vi
     assert part("adapted", "adapted").joinpath("run.json").read_bytes() == before
     cf.adapt(video, out="adapted", device="cpu", memory=False)
     assert not Path("adapted/models/memory").exists()
-    write_photos("photos", [f"{k}.jpg" for k in range(6)], upright=(1,))
+
+
+def test_a_memory_is_refused_for_photos(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("crossfade.media.video.reader.time_taken", lambda file: file.stem)  # as a camera notes it
+    write_photos("photos", [f"{k}.jpg" for k in range(6)])
     with pytest.raises(UserError, match="these are photos: leave out --memory"):
         cf.adapt("photos", classes=CLASSES, out="other", memory=True)
 
