@@ -70,8 +70,8 @@ def complete_project(folder: Path) -> None:
     for name, source in _project_files():
         if not (folder / name).exists():
             _copy(source, folder / name)
-    _record(folder)
     _use_git(folder)
+    _record(folder)  # last, because it marks the project as complete
 
 
 def update_project(folder: Path) -> Update:
