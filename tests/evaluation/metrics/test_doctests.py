@@ -12,7 +12,7 @@ import crossfade.evaluation.metrics
 MODULES = [
     f"crossfade.evaluation.metrics.{module.name}"
     for module in pkgutil.iter_modules(crossfade.evaluation.metrics.__path__)
-]
+] + ["crossfade.data.confusion"]
 
 
 @pytest.mark.parametrize("name", [*MODULES, "crossfade.core.markdown"])
@@ -22,4 +22,4 @@ def test_examples(name):
 
 def test_metrics_have_examples():
     attempted = sum(doctest.testmod(importlib.import_module(name)).attempted for name in MODULES)
-    assert attempted > 0
+    assert attempted >= 10
