@@ -161,6 +161,7 @@ def finished(folder: Path, version: int) -> None:
     place = Workspace(folder)
     known = Checkpoints(place.checkpoints("adapt", "street", "stcl", "seed-0"), {"seed": 0})
     if version == 1:
+        (folder / "dvc.yaml").touch()
         known.save(300, {"network": {"w": torch.ones(1)}})
     else:
         os.environ["DVC_STAGE"] = "adapt@street-stcl-0"  # of a process of its own

@@ -57,6 +57,7 @@ def test_copies_are_kept_until_dvc_has_recorded_the_model(tmp_path, monkeypatch,
     steps.append(-1)  # this training is not lost
     monkeypatch.setenv(mirror.MIRROR_VARIABLE, str(tmp_path / "mirror"))
     monkeypatch.setenv("DVC_STAGE", "pretrain@toy")
+    (tmp_path / "dvc.yaml").touch()
     train(tmp_path)
     assert [*(tmp_path / "mirror").glob("step-*")]
     out = {"path": "artifacts/pretrained/toy/seed-0/tiny", "md5": "0"}
