@@ -21,7 +21,7 @@ FOLDERS = (
     "tabletop", "cables_sim", "cables_real", "vessels", "cracks", "membranes", "nuclei_sim", "nuclei_real", "idda",
     "cityscapes", "walls_sim", "walls_real", "octa_sim", "octa_real", "eyes_sim", "eyes_real", "gates_sim",
     "gates_real", "mito_sim", "mito_real", "polyps_sim", "polyps_real", "brain_sim", "brain_real", "people_sim",
-    "people_real",
+    "people_real", "dirt_sim", "dirt_real", "corridor_sim", "corridor_real", "city",
 )  # fmt: skip
 """The sets in `--domains`."""
 DRIVE_CLASSES = (

@@ -5,7 +5,7 @@ import pytest
 from PIL import Image
 from scipy.io import savemat
 
-from benchmarks.build_sets import desk, rooms
+from benchmarks.build_sets import desk, rooms, video_pairs
 from benchmarks.build_sets.__main__ import main
 from benchmarks.build_sets.frames import LabeledFrame
 from crossfade.core.errors import UserError
@@ -160,3 +160,35 @@ def test_objects_of_one_color_are_told_apart_by_their_places(tmp_path, monkeypat
         [3, 7],
         [255] * 2,
     ]
+
+
+def test_on_a_dirt_road_people_are_drawn_over_cars_and_these_over_the_road(tmp_path, monkeypatch):
+    monkeypatch.setattr(video_pairs, "DIRT_CLIPS", {"day": ("drive", 7)})
+    monkeypatch.setattr(video_pairs, "CLIP_FRAMES", 1)
+    clone = tmp_path / "Brazilian-Institute-of-Robotics/offroad-dataset"
+    save(clone / "drive_000007.jpg", [[(9, 9, 9)] * 5] * 2)
+    lasts = {"moto-1": 0, "person-0": 1, "truck-3": 2, "road": 3}
+    shapes = [{"label": name, "points": [[0, 0], [x, 0], [x, 1], [0, 1]]} for name, x in lasts.items()]
+    write_json(clone / "drive_000007.json", {"shapes": shapes})
+    assert np.array(Image.open(build(tmp_path, "dirt_real") / "labels/day/0007.png"))[0].tolist() == [255, 3, 2, 1, 0]
+
+
+def test_the_noise_in_the_copies_of_a_corridor_frame_is_removed(tmp_path, monkeypatch):
+    monkeypatch.setattr(video_pairs, "CORRIDOR_FRAMES", 1)
+    folder = tmp_path / "buinghia3101/DHCN_dataset.v1i.png-mask-semantic/train"
+    for name, gray in (("a", 255), ("b", 100), ("c", 0)):
+        save(folder / f"frame_0000_{name}.jpg", [[(gray,) * 3] * 2])
+        save(folder / f"frame_0000_{name}_mask.png", [[7, 9]])
+    out = build(tmp_path, "corridor_real")
+    assert np.allclose(Image.open(out / "images/000/000.png"), 100, atol=2)
+    assert np.array(Image.open(out / "labels/000/000.png"))[0, [0, -1]].tolist() == [1, 255]
+
+
+def test_the_validation_towns_are_the_second_half_of_city(tmp_path):
+    root = tmp_path / "cs415-final-project/image_segmentation/data/Cityscapes"
+    for name in ("frankfurt_0", "zurich_0"):
+        save(root / f"images/{name}_leftImg8bit.png", [[(9, 9, 9)] * 2048] * 2)
+        save(root / f"labels/{name}_gtFine_labelIds.png", [[17, 17, 1, 1]])
+    files = sorted((build(tmp_path, "city") / "labels").iterdir())
+    assert [file.stem for file in files] == ["train_zurich_0", "val_frankfurt_0"]
+    assert np.array(Image.open(files[0]))[0, [0, -1]].tolist() == [2, 255]

@@ -62,15 +62,16 @@ def thresholded(name: str, image: Path, mask: Path) -> LabeledFrame:
 
 def ids_from_grays(path: Path, classes: Mapping[int, int]) -> np.ndarray:
     """Read (H, W) uint8 class ids by {gray value: id}; other values are ignored."""
-    return _mapped(read_pixels(path, "L"), classes)
+    return mapped(read_pixels(path, "L"), classes)
 
 
 def ids_from_colors(path: Path, colors: Sequence[int]) -> np.ndarray:
     """Read (H, W) uint8 class ids, given each class's color as 0xRRGGBB; other colors are ignored."""
-    return _mapped(read_pixels(path) @ np.array([1 << 16, 1 << 8, 1]), {color: k for k, color in enumerate(colors)})
+    return mapped(read_pixels(path) @ np.array([1 << 16, 1 << 8, 1]), {color: k for k, color in enumerate(colors)})
 
 
-def _mapped(values: np.ndarray, classes: Mapping[int, int]) -> np.ndarray:
+def mapped(values: np.ndarray, classes: Mapping[int, int]) -> np.ndarray:
+    """Turn values into uint8 class ids by {value: id}; other values are ignored."""
     ids = np.full(values.shape, IGNORE, np.uint8)
     for value, class_id in classes.items():
         ids[values == value] = class_id

@@ -6,13 +6,15 @@ from pathlib import Path
 
 import cv2
 import numpy as np
+from PIL import Image
 from scipy.io import loadmat
 
-from benchmarks.build_sets import desk, more_pairs, pairs, rooms
+from benchmarks.build_sets import desk, more_pairs, pairs, rooms, video_pairs
 from benchmarks.build_sets.clones import files_in
 from benchmarks.build_sets.drawn_gates import BACKDROPS, gates_sim
 from benchmarks.build_sets.frames import (
     LabeledFrame,
+    averaged,
     ids_from_colors,
     ids_from_grays,
     read_pixels,
@@ -45,12 +47,14 @@ CITYSCAPES_FRAMES = (
     "frankfurt_000001_004859", "lindau_000001_000019", "lindau_000037_000019", "munster_000026_000019",
     "munster_000172_000019",
 )  # fmt: skip
+CITY_FRAMES, CITY_SHAPE, VALIDATION_TOWNS = 150, (512, 1024), ("frankfurt", "lindau", "munster")
 CAMVID = load_label_space("camvid11")
 WALLS, OCTA, GATES = (("background", name) for name in ("crack", "large blood vessel", "racing gate"))
 EYES = ("background", "sclera", "iris", "pupil")
 MITO, POLYPS, PEOPLE = (("background", name) for name in ("mitochondrion", "polyp", "person"))
 BRAIN = ("background", "cerebrospinal fluid", "gray matter", "white matter")
 ROOMS = ("wall", "floor", "ceiling", "cabinet", "chair", "sofa", "table", "door", "window", "picture", "lamp")
+REPLICA = "timmy168/View-Projection-and-3D-Reconstruction"
 ENDOSCOPY = "ViniciusSimm/Colo-Retal-Induscon2023"
 
 
@@ -231,6 +235,19 @@ def _cityscapes(root: Path) -> Iterator[LabeledFrame]:
         yield LabeledFrame(name, read_pixels(root / f"leftImg8bit/{place}_leftImg8bit.png"), ids)
 
 
+def _city(clone: Path) -> Iterator[LabeledFrame]:
+    """Stills of Cityscapes' training towns and then of its validation towns, in CamVid's classes, at half size."""
+    classes = dict(enumerate(CAMVID.table("cityscapes_ids")[:34].tolist()))
+    every = files_in(clone, "data/Cityscapes/images/*_leftImg8bit.png")
+    for split in ("train", "val"):
+        files = [file for file in every if file.name.startswith(VALIDATION_TOWNS) == (split == "val")]
+        for k in np.unique(np.linspace(0, len(files) - 1, CITY_FRAMES).round().astype(int)):
+            name = files[k].stem.removesuffix("_leftImg8bit")
+            ids = ids_from_grays(clone / f"data/Cityscapes/labels/{name}_gtFine_labelIds.png", classes)
+            image = averaged(read_pixels(files[k]), CITY_SHAPE)
+            yield LabeledFrame(f"{split}_{name}", image, resized(ids, CITY_SHAPE, Image.Resampling.NEAREST))
+
+
 SETS = {
     "xiph": PublishedSet("wasidennis/ObjectFlow", _xiph, (
         "building", "grass", "tree", "sky", "water", "person", "vehicle", "flower", "sign", "road", "boat", "ice",
@@ -249,7 +266,7 @@ SETS = {
     "crops": PublishedSet("cwfid/dataset", _crops, ("soil", "crop", "weed")),
     "davis": PublishedSet("MathLee/EOR-VOS", _davis, ("background", "person", "animal", "car"), jpeg_quality=85),
     "indoor_real": PublishedSet("markshih91/refinenet_pytorch", _indoor_real, ROOMS),
-    "indoor_sim": PublishedSet("timmy168/View-Projection-and-3D-Reconstruction", rooms.indoor_sim, ROOMS),
+    "indoor_sim": PublishedSet(REPLICA, rooms.indoor_sim, ROOMS),
     "desk_sim": PublishedSet("yufu-wang/6D_Pose", desk.desk_sim, desk.CLASSES),
     "desk_real": PublishedSet("yufu-wang/6D_Pose", desk.desk_real, desk.CLASSES),
     "cables_sim": PublishedSet("pablomalvido/cables_segmentation", _cables_sim, ("background", "cable"), 98),
@@ -279,6 +296,15 @@ SETS = {
     "people_real": PublishedSet(
         "styczen/Advanced-vision-algorithms", more_pairs.people_real, PEOPLE, None, reads_history=True
     ),
+    "dirt_sim": PublishedSet("appinho/lyft", video_pairs.dirt_sim, video_pairs.DIRT, None),
+    "dirt_real": PublishedSet(
+        "Brazilian-Institute-of-Robotics/offroad-dataset", video_pairs.dirt_real, video_pairs.DIRT, None
+    ),
+    "corridor_sim": PublishedSet(REPLICA, video_pairs.corridor_sim, video_pairs.CORRIDOR),
+    "corridor_real": PublishedSet(
+        "buinghia3101/DHCN_dataset.v1i.png-mask-semantic", video_pairs.corridor_real, video_pairs.CORRIDOR, None
+    ),
+    "city": PublishedSet("cs415-final-project/image_segmentation", _city, CAMVID.classes, None),
     "idda": PublishedSet("lambdavi/SatDrive-SegFL", _idda, CAMVID.classes, 95),
     "cityscapes": PublishedSet(
         "cityscapes", _cityscapes, CAMVID.classes, 98, "leftImg8bit/ and gtFine/ from cityscapes-dataset.com"
