@@ -19,7 +19,7 @@ MARKS = not cluster
 PROJECT = $(dir $(firstword $(wildcard mlflow.db demo/project/mlflow.db) .))
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo camvid quick test slow weights lowest crash cluster golden lint tables docs model bench ui clean repository offline
+.PHONY: help install demo camvid quick test slow long weights lowest crash cluster golden lint tables docs model bench ui clean repository offline
 
 help:   ## list the targets
 	@sed -n 's/^\([a-z]*\):[^#]*##/\1/p' Makefile | awk '{ name = $$1; $$1 = ""; printf "make %-8s%s\n", name, $$0 }'
@@ -39,8 +39,11 @@ test: offline   ## the same, and test released programs and files, the golden lo
 	ruff check . && ruff format --check . && lint-imports --no-logo
 	mypy & $(PYTEST) -m 'not slow and $(MARKS)'; tests=$$?; wait $$! && exit $$tests
 
-slow: offline   ## run the tests that make test leaves out; CI runs both
-	$(PYTEST) -m 'slow and $(MARKS)'
+slow: offline   ## run the tests that make test leaves out, except for the longest
+	$(PYTEST) -m 'slow and not long and $(MARKS)'
+
+long: offline   ## run the longest tests
+	$(PYTEST) -m 'long and $(MARKS)'
 
 weights: $(READY)   ## download DINOv2-small, SigLIP 2 and SAM 2.1 (1.8 GB), without which the tests of the gain in mIoU are skipped
 	PYTHONPATH=tests python -m helpers.weights

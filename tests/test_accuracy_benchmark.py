@@ -19,7 +19,7 @@ from crossfade.media.images import read_label
 from crossfade.models.weight_files import module_hash
 from crossfade.teachers.encoded import build_network
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 DATA = ["--domains", "sets", "--camvid", "camvid", "--carla", "camvid", "--work", "work"]
 

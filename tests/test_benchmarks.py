@@ -12,7 +12,7 @@ from benchmarks.measure import cost
 from benchmarks.rows.boundary_iou import boundary_counts
 from benchmarks.speed import gpu
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 
 def test_peak_memory_is_that_of_the_calls_alone():

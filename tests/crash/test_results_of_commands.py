@@ -17,7 +17,7 @@ from helpers.quick_adaptation import make_quick
 from crossfade.core import lease
 from crossfade.data import manifest_io
 
-pytestmark = [pytest.mark.slow, pytest.mark.forks, pytest.mark.usefixtures("needs_strace")]
+pytestmark = [pytest.mark.slow, pytest.mark.long, pytest.mark.forks, pytest.mark.usefixtures("needs_strace")]
 
 
 class Trial(NamedTuple):

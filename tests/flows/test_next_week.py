@@ -25,7 +25,7 @@ import crossfade as cf
 from crossfade.data.manifest import Manifest
 from crossfade.pipeline.engines.server import _free_port, server
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.slow, pytest.mark.long, pytest.mark.timeout(1800)]
 NETWORK = {"kind": "deeplab", "encoder": "test_efficientnet", "pretrained": False, "channels": 8, "skip_channels": 4}
 TEACHER = {"kind": "foundation", "encoder": "test_vit", "pretrained": False, "size": [48, 64], "frames": 2, "towns": 0}
 GIT = ("git", "-c", "user.name=test", "-c", "user.email=test@example.invalid")

@@ -17,7 +17,7 @@ import torchgen
 import yaml
 from helpers import on_second_device
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 TESTS = Path(__file__).parents[1]
 CASES = on_second_device.recipes()

@@ -8,8 +8,9 @@ import pytest
 
 
 def entry(test: pytest.Item) -> tuple[str, str]:
-    """The target of make that runs a test, and its file, which may have tests of both targets."""
-    return "slow" if test.get_closest_marker("slow") else "test", test.nodeid.partition("::")[0]
+    """The target of make that runs a test, and its file, which may have tests of several targets."""
+    target = next((mark for mark in ("long", "slow") if test.get_closest_marker(mark)), "test")
+    return target, test.nodeid.partition("::")[0]
 
 
 class Durations:

@@ -1,4 +1,4 @@
-"""How much of the crash tests is run: a tenth by `make slow`, all of it by `make crash`."""
+"""How much of the crash tests is run: a tenth by `make slow` and `make long`, all of it by `make crash`."""
 
 import os
 from collections.abc import Sequence

@@ -32,7 +32,7 @@ from crossfade.training.domains import WithFewLabels
 from crossfade.training.tracking.provenance import read_run
 from crossfade.training.trainer import Trainer
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 SHAPE = (72, 96)
 ADAPT = ["adapt", "footage", "--source", "sim", "--device", "cpu", "--workers", "1", "--steps", "4"]
@@ -183,6 +183,7 @@ def test_an_interrupted_fine_tuning_resumes_in_a_stage_that_keeps_no_model(monke
     init(monkeypatch, "--labels", "few")
     train_in_project(monkeypatch, "adapted")
     monkeypatch.chdir("mine")
+    Path("dvc.yaml").touch()  # checkpoints are kept only where DVC can record a model
     monkeypatch.setenv("DVC_STAGE", "adapt@own-adapted-0")
     resumed, fit = [], Trainer.fit
 

@@ -72,6 +72,7 @@ def miou(model, clips, names):
     return 100 * matrix.miou(leave_out=[len(names)])
 
 
+@pytest.mark.long
 def test_the_street_model_gains_in_the_rain_with_the_source_mixed_in(drive, tmp_path):
     source, teacher = cf.load_model("street-lite0", size=SIZE), FoundationOptions(**TEACHER, street_head=True)
     adapted = cf.adapt(
@@ -83,6 +84,7 @@ def test_the_street_model_gains_in_the_rain_with_the_source_mixed_in(drive, tmp_
     assert after > before + 5
 
 
+@pytest.mark.long
 def test_a_model_is_learned_from_names_alone(drive, tmp_path):
     teacher, names = FoundationOptions(**NAMED), [*SCORED.values()]
     adapted = cf.adapt(drive[0], classes=names, size=SIZE, out=tmp_path, teacher=teacher, steps=100, device="cpu")
@@ -98,6 +100,7 @@ def draw_cells(seed, ground, noise):
     return np.dstack([image.clip(0, 255).astype(np.uint8)] * 3), labels
 
 
+@pytest.mark.long
 def test_a_name_with_a_halo_does_not_ruin_a_good_source(tmp_path):
     for k in range(8):
         for kind, picture in zip(("images", "labels"), draw_cells(k, 60, 3), strict=True):
@@ -112,6 +115,7 @@ def test_a_name_with_a_halo_does_not_ruin_a_good_source(tmp_path):
     assert (found & truth).sum() / (found | truth).sum() > 0.75
 
 
+@pytest.mark.long
 def test_thin_lines_are_learned_down_to_the_pixel_and_nearly_as_well_as_by_the_control(tmp_path):
     """The teacher, which decides for cells of 8 pixels, stands for a model without a detail branch."""
     size, look = (128, 160), {"width": 3, "light": 0.7, "noise": 6}

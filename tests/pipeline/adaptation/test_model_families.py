@@ -18,7 +18,7 @@ from torch import nn
 import crossfade as cf
 from crossfade.data.dataset import resize_frame
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 NAMES = ("road", "car", "sky", "building")
 SIZE = (64, 96)

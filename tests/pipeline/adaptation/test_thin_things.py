@@ -39,6 +39,7 @@ def test_faint_lines_are_found(adapt):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_faint_lines_are_found_at_least_as_well_as_by_the_control(adapt):
     adapted, control = [], []
     for seed in range(3):  # the control varies by more than 20 points
