@@ -69,6 +69,9 @@ class MethodConfig(Section):
         """Whether the method learns the source's labels and never sees the target, as a control does."""
         return False
 
+    def check_training(self, batch: int, keep_aspect: bool) -> None:
+        """Raise a UserError if the method cannot take steps with these settings of a training."""
+
     @model_validator(mode="before")
     @classmethod
     def _complete_sections(cls, values: Any) -> Any:

@@ -110,6 +110,11 @@ class MeanTeacherConfig(MethodConfig):
         """See MethodConfig."""
         return self.teacher is None and not self.recolor
 
+    def check_training(self, batch: int, keep_aspect: bool) -> None:
+        """See MethodConfig."""
+        if self.whole_frames and not keep_aspect:
+            raise UserError("whole_frames needs keep_aspect: true in the training: set that, or set whole_frames to 0")
+
 
 @final
 class MeanTeacher(Method):
@@ -148,8 +153,6 @@ class MeanTeacher(Method):
         self.network.train()
         for layer in () if p.new_head and step < NEW_STATISTICS * total else batch_norms(self.network):
             layer.eval()  # so that the weights settle on the statistics that are deployed, not on those of two crops
-        if p.whole_frames and target is not None and not target.uncropped:
-            raise UserError("whole_frames needs keep_aspect: true in the training: set that, or set whole_frames to 0")
         first_whole = total - round(p.whole_frames * total)
         if step == first_whole:
             self.network.load_state_dict(self.average.state_dict())

@@ -58,6 +58,11 @@ class PixMatchConfig(PseudoLabelMethodConfig):
     def _check_labeler(cls, labels: LabelConfig) -> LabelConfig:
         return labels.without_frozen("pixmatch")
 
+    def check_training(self, batch: int, keep_aspect: bool) -> None:
+        """See MethodConfig."""
+        if self.perturbation.endswith("cutmix") and batch < 2:
+            raise UserError("perturbation: cutmix needs a batch of at least 2 clips: choose fourier, or a larger batch")
+
 
 @final
 class PixMatch(PseudoLabelMethod):
@@ -100,8 +105,6 @@ class PixMatch(PseudoLabelMethod):
 
     def _cut_box(self, clip: Clip, weight: Tensor) -> Layer:
         """Cut a CutMix box out of each sample's neighbor in the batch, at the same place in all frames."""
-        if len(weight) < 2:
-            raise UserError("perturbation: cutmix needs a batch of at least 2 clips: choose fourier, or a larger batch")
         neighbors = whole(rolled(clip), weight.roll(1, 0))
         mask = box_mask(len(weight), (weight.shape[-2], weight.shape[-1]), self.config.box, weight.device)
         return replace(neighbors, mask=mask[:, None].expand_as(neighbors.mask))

@@ -171,6 +171,15 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
         """Whether the student trains on the mixed target domain (target clips with pasted patches)."""
         return self.mixing.onto("T") and self.target_fused * self.target_weight > 0
 
+    def check_training(self, batch: int, keep_aspect: bool) -> None:
+        """See MethodConfig."""
+        if self.whole_frames and not (keep_aspect and self.teacher.labels_before):
+            raise UserError("whole_frames needs offline pseudo-labels and keep_aspect: true: set these, or set it to 0")
+        if self.mixing.templates == "batch" and batch < 2 and (self.has_source_fused or self.has_target_fused):
+            raise UserError(
+                "templates: batch needs a batch of at least 2 clips: set templates: previous, or a larger batch"
+            )
+
     def fused_domains(self, step: int) -> tuple[bool, bool]:
         """Return whether a step trains on the mixed source domain, and whether it trains on the mixed target domain."""
         if self.alternate and self.has_source_fused and self.has_target_fused:
@@ -291,8 +300,6 @@ class STCL(PseudoLabelMethod):
         """Compute the loss on crops and patches of the features of whole frames; empty if `whole_frames` is off."""
         if self.whole_frames is None:
             return {}
-        if not target.uncropped or target.labels is None:
-            raise UserError("whole_frames needs offline pseudo-labels and keep_aspect: true: set these, or set it to 0")
         p = self.config
         crops, labels, patches = self.whole_frames.sample(target.uncropped, (target.now.shape[2], target.now.shape[3]))
         output = self.network.frame.decode(crops | {1: self.strong(crops[1][:, None])[:, 0]})

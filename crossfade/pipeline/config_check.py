@@ -31,7 +31,7 @@ LIBRARY = Path(__file__).parents[1]
 
 
 def check(workspace: Workspace) -> None:
-    """Validate params.yaml and call `update_versions`, unless the result of the last check is still valid.
+    """Validate params.yaml, build its recipes and call `update_versions`, unless the last check still holds.
 
     Raises:
         UserError: for the first mistake in params.yaml or paths.yaml.
@@ -43,9 +43,11 @@ def check(workspace: Workspace) -> None:
     if known and known == _state(workspace, known.split("\n")[1:]):
         return
     from crossfade.pipeline.config.schema import read_params
+    from crossfade.pipeline.dry_run import check_recipes
     from crossfade.pipeline.versions import update_versions
 
     params = read_params(workspace.root / FILE)
+    check_recipes(params, params.pairs)
     update_versions(workspace)
     names = sorted({*_referenced_paths(params)} - {""})
     state = _state(workspace, names)

@@ -6,9 +6,8 @@ and draws a sheet of pictures. The target's labels are only checked for unmapped
 counted or printed.
 """
 
-import warnings
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from pathlib import Path
@@ -30,13 +29,10 @@ from crossfade.media.optical_flow.archive import OpticalFlowArchive
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.media.optical_flow.sanity import find_misalignment, to_tensor
 from crossfade.media.optical_flow.warp import warp
-from crossfade.methods import Method, MethodConfig, build_method
-from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.pipeline.config.schema import Params
+from crossfade.pipeline.dry_run import dry_run
 from crossfade.pipeline.index import NO_COMMON_CLASS
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
-from crossfade.training.config import TrainingConfig
-from crossfade.training.domains import check_source, check_spans
 
 MAX_SHOWN_FINDINGS = 3
 """Number of findings of each kind that are printed."""
@@ -130,7 +126,7 @@ def examine(
             _examine_time(report, domain, params.optical_flow[name].max_gap)
             report.attempt("picture", _draw, report, domain, workspace.optical_flow(name), labeled, clips)
             whole[side] = replace(domain, splits=trained_on)
-    for sentence in dry_run(params, pair_name, whole):
+    for sentence in dry_run(params, pair_name, whole, download=True):
         report.add("recipe", sentence)
     for source in (params.recipe(name).method.other_teacher for name in params.recipe_names):
         if source is not None and source.kind == "labels":
@@ -252,50 +248,3 @@ def _draw_strip(
     }
     shown = {caption: panel for caption, panel in panels.items() if panel is not None}
     return visualization.strip(list(shown.values()), list(shown), SHEET_HEIGHT)
-
-
-def dry_run(params: Params, pair_name: str, domains: Mapping[str, Domain]) -> Iterator[str]:
-    """Build every network and recipe in params.yaml, and yield the error message of each that would fail.
-
-    They are built on torch's meta device, where nothing is computed or stored. Pretrained encoders are downloaded as in
-    a training. A network that cannot be built is reported once, not for each of its recipes. `domains` maps "source"
-    and "target" to the training domains; the checks of a missing one are skipped.
-    """
-    pair, failed = params.pairs[pair_name], set()
-    for name, network in params.networks.items():
-        try:
-            _build(network.model, *params.pretraining_of(name), pair.space.classes, domains)
-        except UserError as error:
-            failed.add(name)
-            yield f"networks.{name}: {error}"
-    for name in params.recipe_names:
-        recipe = params.recipe(name)
-        if recipe.network in failed:
-            continue
-        try:
-            model = params.network_of(name).model.model_copy(update={"temporal": params.temporal_of(recipe)})
-            training = params.training_of(name)
-            method = _build(model.untrained(), recipe.method, training, pair.space.classes, domains)
-            if len(pair.data_sets) == 1 and recipe.train_labels is None and training.steps > 0:
-                check_source(method)
-        except UserError as error:
-            yield f"recipe '{name}': {error}"
-
-
-def _build(
-    model: VideoNetworkConfig,
-    config: MethodConfig,
-    training: TrainingConfig,
-    classes: tuple[str, ...],
-    domains: Mapping[str, Domain],
-) -> Method:
-    """Build a network and its method, and check what the method reads; raises UserError as the training would."""
-    with torch.device("meta"), WithoutInitialization(), warnings.catch_warnings():
-        warnings.filterwarnings("ignore", message=".*copying from a non-meta parameter")  # expected on this device
-        method = build_method(config, build_video_network(model, len(classes)), classes)
-    if method.trains and training.optimizer.frozen_stride:
-        method.network.frame.freeze(training.optimizer.frozen_stride)
-    for side, needs in ((SOURCE, method.source_needs), (TARGET, method.target_needs)):
-        if needs is not None and side in domains:
-            check_spans(domains[side], needs)
-    return method

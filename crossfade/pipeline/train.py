@@ -12,6 +12,7 @@ from crossfade.pipeline.budget import warn_of_laptop_budget
 from crossfade.pipeline.candidates import store_candidates
 from crossfade.pipeline.config.schema import Continued, Params
 from crossfade.pipeline.domain_pair import indexed_pair
+from crossfade.pipeline.dry_run import check_recipes
 from crossfade.pipeline.fine_tuning import fine_tune
 from crossfade.pipeline.fit import train_run
 from crossfade.pipeline.label import label
@@ -49,12 +50,12 @@ def train_recipe(
         raise unknown_name("pair (of those that are active in params.yaml)", pair, params.pairs)
     if recipe not in params.recipe_names:
         raise unknown_name("recipe", recipe, params.recipe_names)
-    data_sets = params.pairs[pair].data_sets
+    data_sets, stages = params.pairs[pair].data_sets, stages_of(params, recipe)
+    check_recipes(params, [pair], [names[0] for kind, *names in stages if kind == "adapt"])
     with entered_into_graph(workspace, params) as outputs:
         prepare_pair(workspace, params, pair, workers, runtime.device)
         outputs += [folder(name) for name in data_sets for folder in (workspace.data, workspace.optical_flow)]
         outputs.append(workspace.pair(pair))
-        stages = stages_of(params, recipe)
         models = [run_stage(workspace, params, pair, each, seed, runtime, workers) for each in stages]
         outputs += models if seed in params.seeds else []  # dvc.yaml has no stages for other seeds
     return models[-1]

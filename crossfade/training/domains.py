@@ -1,5 +1,6 @@
 """The source and target domains of a training, and the data sets of clips that a method needs from them."""
 
+from collections.abc import Collection
 from typing import NamedTuple, Protocol, final
 
 from crossfade.core.errors import NoVideoError, UserError
@@ -150,10 +151,15 @@ def check_spans(domain: Domain, needs: ClipNeeds) -> None:
         missing -= {j - i for i, j in archive.pairs}
         has_optical_flow = has_optical_flow or bool(archive.pairs)
     if missing and (has_optical_flow or needs.requires_optical_flow):
-        span = min(missing, key=abs)
-        raise UserError(
-            f"this recipe needs optical flow from each frame of '{name}' to the frame {abs(span)} "
-            f"{'before' if span < 0 else 'after'} it, and there is none: add {abs(span)} to "
-            f"optical_flow.{name}.spans in params.yaml and check that max_gap is long enough, or choose a smaller span "
-            "in the recipe"
-        )
+        raise missing_span(name, missing)
+
+
+def missing_span(name: str, missing: Collection[int]) -> UserError:
+    """Return the error for a data set without optical flow over some distances; it names the shortest one."""
+    span = min(missing, key=abs)
+    return UserError(
+        f"this recipe needs optical flow from each frame of '{name}' to the frame {abs(span)} "
+        f"{'before' if span < 0 else 'after'} it, and there is none: add {abs(span)} to "
+        f"optical_flow.{name}.spans in params.yaml and check that max_gap is long enough, or choose a smaller span "
+        "in the recipe"
+    )

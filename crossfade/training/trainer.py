@@ -109,6 +109,8 @@ class Trainer:
                 finite, the disk is full, all checkpoints are damaged, or another process trains in that folder.
         """
         with deterministic_algorithms(self.config.deterministic), error_context(self.runtime.title):
+            if method.trains and self.config.steps:
+                method.config.check_training(self.config.batch, self.config.keep_aspect)
             set_class_pixels(method, pair)
             method.to(self.accelerator.device)
             inputs = training_inputs(method, self.config, seed, self.accelerator, further or {})

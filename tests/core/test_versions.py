@@ -11,8 +11,8 @@ from crossfade.pipeline.config.presets import read_presets, with_presets
 
 PRESET_HASHES = {
     6: {
-        "dinov2_tuned": "bcfcd4c4",
-        "dinov2_base_tuned": "b1964c6d",
+        "dinov2_tuned": "c47df68d",
+        "dinov2_base_tuned": "ec99cb6e",
         "mobilenet": "a3850403",
         "dinov2": "d970cbc9",
         "dinov2_names": "5661ac9d",

@@ -126,7 +126,7 @@ def test_whole_frames_are_refused_before_any_step_if_there_are_none():
     with pytest.raises(UserError, match="needs a `teacher`"):
         built(whole_frames=0.4)
     with pytest.raises(UserError, match="keep_aspect"):
-        built(teacher=TEACHER, whole_frames=0.4).step(0, 10, clip(), replace(clip(), uncropped=()))
+        built(teacher=TEACHER, whole_frames=0.4).config.check_training(2, keep_aspect=False)
 
 
 def test_the_control_never_sees_the_target():

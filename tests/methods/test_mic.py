@@ -111,15 +111,25 @@ def test_feature_distance_is_zero_at_the_start_and_reads_things_alone():
     assert float(method.distance.term(output, clips[0].now, torch.zeros_like(labels)).detach()) == 0
 
 
-def test_feature_distance_errors(monkeypatch):
-    network = toy_video("none")
-    with pytest.raises(UserError, match="name some in feature_distance"):
-        FeatureDistance(FeatureDistanceConfig(), network, ("road", "sky"))
+@pytest.mark.parametrize(
+    ("classes", "things"),
+    [(("road", "car", "sky"), [1]), (("gate", "background", "flag"), [0, 2]), (("a", "b"), [0, 1])],
+)
+def test_without_street_things_the_feature_distance_counts_on_all_but_the_background(classes, things):
+    assert FeatureDistance(FeatureDistanceConfig(), toy_video("none"), classes).things == things
+
+
+def test_a_thing_that_is_no_class_is_refused():
     with pytest.raises(UserError, match="did you mean 'car'"):
-        FeatureDistance(FeatureDistanceConfig(things=("cat",)), network, CLASSES)
+        FeatureDistance(FeatureDistanceConfig(things=("cat",)), toy_video("none"), CLASSES)
+
+
+def test_without_published_weights_the_features_stay_near_those_of_the_start(monkeypatch):
+    network = toy_video("none")
     monkeypatch.setattr(ToyFrame, "published_encoder", lambda _: None)
-    with pytest.raises(UserError, match="to: start"):
-        FeatureDistance(FeatureDistanceConfig(), network, CLASSES)
+    anchor = FeatureDistance(FeatureDistanceConfig(), network, CLASSES).anchor
+    assert anchor is not network.frame
+    torch.testing.assert_close(anchor.state_dict(), network.frame.state_dict())
 
 
 def test_rare_class_weights_of_a_small_example():

@@ -46,6 +46,6 @@ def test_boxes_carry_their_neighbors_frames_and_labels():
 
 def test_errors():
     with pytest.raises(UserError, match="at least 2 clips"):
-        one_step(batch=1, perturbation="cutmix")
+        PixMatchConfig(perturbation="cutmix").check_training(1, False)
     with pytest.raises(ValueError, match="pixmatch has no labeler 'frozen'"):
         PixMatchConfig.model_validate({"labels": {"labeler": "frozen"}})

@@ -9,14 +9,14 @@ from crossfade.methods.components.ema_teacher import frozen_copy
 from crossfade.models.factory import build_video_network
 from crossfade.pipeline.config.experiments import experiment_names, experiment_text
 from crossfade.pipeline.config.schema import Params, check_params
-from crossfade.pipeline.doctor import _build, dry_run
+from crossfade.pipeline.dry_run import dry_run
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True, scope="module")
 def _built_once():
-    """Experiments share recipes, and these their networks and teachers, which have no weights that could change."""
+    """Recipes share their networks and teachers, which have no weights that could change."""
     known = {}
 
     def shared(model, classes):
@@ -25,26 +25,15 @@ def _built_once():
             known[key] = build_video_network(model, classes)
         return known[key]
 
-    def built(*recipe):
-        if repr(recipe) not in known:
-            known[repr(recipe)] = _build(*recipe)
-        return known[repr(recipe)]
-
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("crossfade.pipeline.doctor.build_video_network", shared)
+        patch.setattr("crossfade.pipeline.dry_run.build_video_network", shared)
         patch.setattr("crossfade.methods.components.ema_teacher.frozen_copy", cache(frozen_copy))
-        patch.setattr("crossfade.pipeline.doctor._build", built)
         yield
-
-
-def offline(params: Params) -> Params:
-    """The same without pretrained encoders, which would be downloaded."""
-    return params.model_copy(update={"networks": {name: n.untrained() for name, n in params.networks.items()}})
 
 
 @pytest.mark.parametrize("name", experiment_names())
 def test_every_experiment_can_be_built(name):
-    params = offline(check_params(experiment_text(name)))
+    params = check_params(experiment_text(name))
     assert list(dry_run(params, next(iter(params.pairs)), {})) == []
 
 
@@ -67,5 +56,5 @@ def test_a_method_that_its_network_or_classes_do_not_suit_is_reported_with_the_r
     bad = {"network": "lite0", "method": {"name": "mic", "feature_distance": feature_distance}}
     message, line = dry_run(changed(bad=bad), "street", {})
     assert message.startswith("networks.typo")
-    assert line.startswith("recipe 'bad': ")
+    assert line.startswith("recipes.bad.method: ")
     assert "elephant" in line

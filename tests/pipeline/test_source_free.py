@@ -9,8 +9,8 @@ from crossfade.core.files import read_json
 from crossfade.models.checkpoint_io import load_model, read_description
 from crossfade.pipeline.compare import compare_pair
 from crossfade.pipeline.config.schema import check_params
-from crossfade.pipeline.doctor import dry_run
 from crossfade.pipeline.domain_pair import DomainPair
+from crossfade.pipeline.dry_run import dry_run
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
@@ -60,7 +60,7 @@ def test_a_model_is_adapted_scored_and_compared_without_a_source(tmp_path):
 def test_a_recipe_that_needs_a_source_is_named_before_it_is_trained():
     recipes = {"with_source": {"network": "shipped", "method": {"name": "self_training"}}}
     (sentence,) = dry_run(checked(recipes=recipes), "alone", {})
-    assert sentence.startswith("recipe 'with_source': the method 'self_training' needs a labeled source domain")
+    assert sentence.startswith("recipes.with_source.method: the method 'self_training' needs a labeled source domain")
 
 
 def test_what_only_a_source_could_train_is_refused():

@@ -13,6 +13,8 @@ FOLDER_KEYS, FOOTAGE_KEYS = ("root", "archives", "fetch", "more_roots"), ("video
 """The keys of a data set that belong in paths.yaml: those of the kind `footage`, and of all others."""
 FROM_THE_VOTE = ("tuned_mean_teacher", "base_mean_teacher")
 """The presets that say `start_from: best_student`."""
+WITH_RATES = (*FROM_THE_VOTE, "tuned_source", "dinov2_memory", "distilled")
+"""The presets of recipes that take no setting from the networks for which they are made."""
 
 Entry = dict[str, Any]
 
@@ -123,8 +125,12 @@ def _keep_defaults(params: Entry) -> None:
         if teacher.get("kind", "foundation") == "foundation":
             teacher.setdefault("towns", 12 if teacher.get("preset") == "dinov2_names" else 16)
             teacher.setdefault("street_head", True)
+    networks = dict(_entries(params, "networks"))
     for section in ("recipes", "continued"):
         for _, recipe in _entries(params, section):
+            network = networks.get(str(recipe.get("network")), {})
+            if recipe.get("preset") not in WITH_RATES and network.keys() & {"preset", "pretraining"}:
+                network.setdefault("adaptation", None)  # the recipe did not train it as it was pretrained
             if recipe.get("control") == "detail_source" and "detail_source" not in dict(_entries(params, "recipes")):
                 del recipe["control"]  # the user has removed the control that `init` wrote
             method = recipe["method"] if isinstance(recipe.get("method"), dict) else {}

@@ -138,10 +138,6 @@ class Templates:
 
     def rolled(self) -> "Templates":
         """Return these clips shifted by one along the batch, so that each sample gets patches from another one."""
-        if len(self.confidence) < 2:
-            raise UserError(
-                "templates: batch needs a batch of at least 2 clips: set templates: previous, or a larger batch"
-            )
         return Templates(rolled(self.source), rolled(self.target), self.confidence.roll(1, 0))
 
     def fitting(self, batch: int) -> "Templates | None":

@@ -17,9 +17,9 @@ from pydantic import Field, PositiveFloat
 from torch import Tensor, nn
 
 from crossfade.core.device import constant
-from crossfade.core.errors import UserError
 from crossfade.core.validation import Section
 from crossfade.data.dataset import Clips
+from crossfade.data.rest import rest_class
 from crossfade.data.transforms.photometric import PhotometricConfig
 from crossfade.methods.components.ema_teacher import frozen_copy
 from crossfade.methods.components.forward import check_features
@@ -70,8 +70,10 @@ class FeatureDistanceConfig(Section):
 
     Attributes:
         weight: Loss weight (published: 0.005).
-        to: The frozen encoder: with its published weights ("imagenet"), or of the "start" model.
-        things: Names of the classes on whose pixels the term counts; empty: people, vehicles, signs and lights.
+        to: The frozen encoder: that of the "start" model, or with "imagenet" for a `deeplab` one with its published
+            weights.
+        things: Names of the classes on whose pixels the term counts; empty: people, vehicles, signs and lights, or
+            where there are none, every class but the background.
     """
 
     weight: PositiveFloat = 0.005
@@ -84,24 +86,15 @@ class FeatureDistance(nn.Module):
     """The distance of a network's deepest encoder features from those of a frozen encoder."""
 
     def __init__(self, config: FeatureDistanceConfig, network: VideoNetwork, class_names: Sequence[str]) -> None:
-        named = config.things or tuple(name for name in class_names if name.lower() in THINGS)
-        if not named:
-            raise UserError(
-                f"feature_distance finds no thing class among {', '.join(class_names)}: name some in "
-                "feature_distance.things, or set feature_distance: null"
-            )
         super().__init__()
         self.config = config
-        self.things = class_ids(named, class_names, "feature_distance.things")
+        named = config.things or tuple(name for name in class_names if name.lower() in THINGS)
+        others = [k for k in range(len(class_names)) if k != rest_class(class_names)]
+        self.things = class_ids(named, class_names, "feature_distance.things") or others
         check_features(network, "feature_distance")
         self.stride = max(network.frame.channels)
-        anchor = network.frame.published_encoder() if config.to == "imagenet" else frozen_copy(network.frame)
-        if anchor is None:
-            raise UserError(
-                "this kind of network has no encoder with published weights for the feature distance: set "
-                "feature_distance.to: start, or feature_distance: null"
-            )
-        self.anchor = anchor.eval().requires_grad_(False)
+        anchor = network.frame.published_encoder() if config.to == "imagenet" else None
+        self.anchor = (frozen_copy(network.frame) if anchor is None else anchor).eval().requires_grad_(False)
 
     def term(self, output: FrameOutput, image: Tensor, labels: Tensor) -> Tensor:
         """Compute weight · mean ‖F(x) − F₀(x)‖₂ over the cells of thing classes; 0 if there are none.

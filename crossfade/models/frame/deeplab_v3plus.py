@@ -73,4 +73,5 @@ class DeepLab(EncoderNetwork):
 
     def published_encoder(self) -> Encoder:
         """Build a new copy of the encoder with its ImageNet weights."""
-        return Encoder(EncoderArguments(encoder=self.encoder.name, pretrained=True), self.encoder.output_stride)
+        pretrained = not self.classifier.weight.is_meta  # a dry run downloads nothing
+        return Encoder(EncoderArguments(encoder=self.encoder.name, pretrained=pretrained), self.encoder.output_stride)

@@ -21,6 +21,9 @@ networks:
         keep_aspect: true
         precision: fastest
         optimizer: &rates {name: muon_adamw, lr: 1.0e-3, encoder_multiplier: 0.02, layer_decay: 0.9, head_multiplier: 1.0, detail_multiplier: 10.0, frozen_stride: 0, warmup: 10, clip_norm: 1.0}
+    adaptation:        # every recipe goes on with that training, on other crops, and more slowly where it has learned
+      optimizer: &later {head_multiplier: 0.5, detail_multiplier: 4.0}
+      seed_offset: 1000
   dinov2_base_tuned:   # the same for a GPU
     preset: dinov2_tuned
     encoder: vit_base_patch14_dinov2
@@ -87,7 +90,7 @@ recipes:               # params.yaml adds the `network`
     training:
       <<: *tuning
       steps: 480
-      optimizer: {<<: *rates, head_multiplier: 0.5, detail_multiplier: 4.0}
+      optimizer: {<<: [*later, *rates]}
       seed_offset: 1000
   tuned_mean_teacher:  # `dinov2_tuned` goes on from the best student of the vote, and relabels its crops
     preset: tuned_source

@@ -49,6 +49,7 @@ from crossfade.pipeline.config.paths import NO_SOURCE as NO_SOURCE
 from crossfade.pipeline.config.paths import Paths, read_paths, with_path
 from crossfade.pipeline.config.presets import merged, with_presets
 from crossfade.pipeline.config.students import CONTROL
+from crossfade.pipeline.config.trainings import training_values
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.vote import CANDIDATES
@@ -210,10 +211,13 @@ class Network(FrameModelConfig):
         temporal: the temporal module.
         pretraining: its own `method` and `training`, in place of the section `pretraining`; or `{name: frozen_head}`,
             to train the head of a `frozen_vit` on cached features of the source.
+        adaptation: recipes train the network with the `training` of its own `pretraining`, if it has one, and with
+            these changes; both override the section `adaptation`. None: that section alone holds.
     """
 
     start: str | None = None
     pretraining: FrozenHeadConfig | OwnPretraining | None = None
+    adaptation: dict[str, Any] | None = Field(default_factory=dict)
     temporal: TemporalModuleConfig = TemporalModuleConfig()
 
     @field_validator("pretraining", mode="before")
@@ -224,6 +228,11 @@ class Network(FrameModelConfig):
             isinstance(given, Mapping) and {"method", "training"} & {*given}
         )
         return None if given is None else (OwnPretraining if is_whole else FrozenHeadConfig).model_validate(given)
+
+    @property
+    def own_training(self) -> TrainingConfig | None:
+        """Return the training that pretrains it in place of the section's, if it has one."""
+        return self.pretraining.training if isinstance(self.pretraining, OwnPretraining) else None
 
     @property
     def model(self) -> VideoNetworkConfig:
@@ -242,7 +251,7 @@ class Recipe(_Section):
         train_labels: how many labeled frames of the target the method learns from beside the source; evenly spread over
             those of the splits `adapt_on` other than `evaluate_on`. None: no label of the target is read, except by the
             oracle, which reads all of them.
-        training: the training hyperparameters that override those in `adaptation`.
+        training: the training hyperparameters that override its network's, and those in `adaptation`.
         steady: whether the model uses temporal smoothing by default, also in evaluation; training is unaffected.
         control: the recipe of the same network over which its gain is taken; training is unaffected. None: that of
             the recipe that it continues, `source_only`, or the first one that learns from the source alone.
@@ -322,7 +331,7 @@ class Params(_Section):
         networks: the networks that are pretrained on the source, by names that recipes refer to.
         recipes: the rows of the comparison, by name; each is a network and a method.
         pretraining: the supervised training of all networks on the source.
-        adaptation: the training hyperparameters of all recipes, unless they override them.
+        adaptation: the training hyperparameters of all recipes, unless they or their networks override them.
         continued: recipes that start from another one's model, by name.
         extensions: the user's Python modules that add methods, networks, teachers, kinds of data sets or metrics, found
             in the project's folder or among installed packages.
@@ -384,18 +393,29 @@ class Params(_Section):
 
     def pretraining_of(self, network: str) -> tuple[MethodConfig, TrainingConfig]:
         """Return the method and the training that pretrain a network."""
-        own = self.networks[network].pretraining
-        if isinstance(own, OwnPretraining):
-            return own.method or self.pretraining.method, own.training or self.pretraining.training
-        return own or self.pretraining.method, self.pretraining.training
+        entry = self.networks[network]
+        if isinstance(entry.pretraining, FrozenHeadConfig):
+            return entry.pretraining, self.pretraining.training
+        method = entry.pretraining and entry.pretraining.method
+        shared, own = self.pretraining.training, []
+        if entry.own_training is not None:
+            shared, own = TrainingConfig(), [entry.own_training.model_dump(exclude_unset=True)]
+        values = training_values(shared, entry.model.frame, entry.start is not None, *own)
+        return method or self.pretraining.method, TrainingConfig.model_validate(values)
 
     def training_of(self, recipe: str) -> TrainingConfig:
-        """Return a recipe's training configuration: the section `adaptation` with the recipe's overrides."""
+        """Return a recipe's training configuration: the section `adaptation`, its network's, and its own."""
         return TrainingConfig.model_validate(self.training_values(self.recipe(recipe)))
 
     def training_values(self, recipe: Recipe) -> dict[str, Any]:
         """Return the values of `training_of` as a dictionary, before validation."""
-        return merged(self.adaptation.model_dump(), recipe.training)
+        if not METHODS[recipe.method.name].trains:  # it has rates of its own, or needs none
+            return merged(self.adaptation.model_dump(), recipe.training)
+        network, own = self._network(recipe), [recipe.training]
+        if network.adaptation is not None:
+            pretraining = network.own_training or TrainingConfig()
+            own = [pretraining.model_dump(exclude_unset=True), network.adaptation, *own]
+        return training_values(self.adaptation, network.model.frame, network.start is not None, *own)
 
     def start_of(self, recipe: Recipe) -> Recipe | None:
         """Return the recipe whose model this one continues, or None if it starts from the source model."""
@@ -625,9 +645,13 @@ def _check_network(where: str, network: Network) -> None:
     config = FRAME_MODELS[network.kind].config_class
     for key in network.arguments:
         if key not in config.model_fields:
-            raise UserError(unknown_key(f"{where}.{key}", [*config.model_fields, "temporal"]))
+            raise UserError(unknown_key(f"{where}.{key}", [*config.model_fields, *Network.model_fields]))
     _check_at(where, lambda: validated(config, network.arguments))
+    if network.kind == "hrda":
+        _check_network(f"{where}.inner", validated(Network, network.arguments["inner"], f"{where}.inner"))
     _check_temporal(f"{where}.temporal", network.temporal)
+    any_crop = {"crop": (1, 1)}  # `keep_aspect` needs one, which another place may state
+    validated(TrainingConfig, any_crop | (network.adaptation or {}), f"{where}.adaptation")
     if isinstance(network.pretraining, OwnPretraining):
         _check_pretraining(f"{where}.pretraining", network.pretraining.method)
     elif network.pretraining is not None and (network.kind != "frozen_vit" or network.pretraining.teacher is not None):
@@ -672,6 +696,9 @@ def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
     _check_trainable(where, recipe.method.name, kind)
     training = validated(TrainingConfig, params.training_values(recipe), f"{where}.training")
     has_steps = training.steps > 0 and METHODS[recipe.method.name].trains
+    if has_steps:
+        with error_context(f"{where}.training"):
+            recipe.method.check_training(training.batch, training.keep_aspect)
     if recipe.train_labels is not None and not has_steps and not isinstance(recipe.method, FrozenHeadConfig):
         raise UserError(f"{where}.train_labels: this recipe has no training steps and uses no labels; remove it")
     before = params._network(recipe).temporal if start is None else params.temporal_of(start)

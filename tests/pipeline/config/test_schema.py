@@ -149,7 +149,7 @@ def test_missing_and_broken_files(tmp_path):
 
 
 def test_only_declared_sections_can_be_read():
-    params = read_params(SHIPPED, only=["recipes.stcl", "adaptation"])
+    params = read_params(SHIPPED, only=["recipes.stcl", "networks", "adaptation"])
     assert set(params.recipes) == {"stcl"}
     assert params.training_of("stcl") == read_params(SHIPPED).training_of("stcl")
     with pytest.raises(AttributeError):
