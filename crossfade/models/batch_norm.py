@@ -21,12 +21,30 @@ def batch_norms(module: nn.Module) -> list[_BatchNorm]:
     return [m for m in module.modules() if isinstance(m, _BatchNorm) and m.track_running_stats]
 
 
+def adaptable_norms(network: nn.Module) -> list[_BatchNorm]:
+    """List the BatchNorm layers whose statistics a training would change.
+
+    A network freezes the others by keeping them in eval mode. Its weights depend on their statistics as they are, which
+    need not be those of any data.
+    """
+    with _modes_kept(network):
+        return [layer for layer in batch_norms(network.train()) if layer.training]
+
+
+@contextmanager
+def _modes_kept(network: nn.Module) -> Iterator[None]:
+    modes = {module: module.training for module in network.modules()}
+    yield
+    for module, mode in modes.items():
+        module.training = mode
+
+
 def reestimate_statistics(network: nn.Module, forward: Callable[[Item], object], batches: Iterable[Item]) -> int:
     """Replace the running statistics by their average over the given batches (AdaBN, Li et al., 2016).
 
     Every layer normalizes by the statistics of its own batch (train mode); dropout is off. Weights do not change, and
-    the modes of all modules are restored afterwards. Layers that do not run, as those of heads for training only, keep
-    their statistics.
+    the modes of all modules are restored afterwards. Layers that the network has frozen keep their statistics, and so
+    do those that do not run, as in heads for training only.
 
     Returns:
         The number of batches.
@@ -35,28 +53,23 @@ def reestimate_statistics(network: nn.Module, forward: Callable[[Item], object],
         UserError: The network has no BatchNorm layers.
         ValueError: There are no batches.
     """
-    layers = batch_norms(network)
-    if not layers:
+    layers = adaptable_norms(network)
+    if not batch_norms(network):
         raise UserError("the network has no BatchNorm layers, so it has no statistics to adapt: choose another recipe")
-    before = statistics_of(network)
-    modes = {module: module.training for module in network.modules()}
-    momenta = [layer.momentum for layer in layers]
-    network.eval()
-    for layer in layers:
-        layer.reset_running_stats()
-        layer.momentum = None  # cumulative average
-        layer.train()
-    seen = 0
-    with torch.no_grad():
+    before, seen = [(layer.momentum, statistics_of(layer)) for layer in layers], 0
+    with _modes_kept(network), torch.no_grad():
+        network.eval()
+        for layer in layers:
+            layer.reset_running_stats()
+            layer.momentum = None  # cumulative average
+            layer.train()
         for batch in batches:
             forward(batch)
             seen += 1
-        for layer, momentum, (mean, variance) in zip(layers, momenta, before, strict=True):
-            layer.momentum = momentum
-            if layer.num_batches_tracked == 0:
-                _set_running_statistics(layer, mean, variance)
-    for module, mode in modes.items():
-        module.training = mode
+    for layer, (momentum, statistics) in zip(layers, before, strict=True):
+        layer.momentum = momentum
+        if layer.num_batches_tracked == 0:
+            set_statistics(layer, statistics)
     if seen == 0:
         raise ValueError("there are no frames to estimate BatchNorm statistics from")
     return seen
@@ -142,7 +155,7 @@ def following_statistics(
         for own, source in zip(_running_statistics(layer), held[layer], strict=True):
             own.lerp_(source, back)
 
-    following = [layer for layer in layers if not layer.training]
+    following = [layer for layer in adaptable_norms(module) if not layer.training]
     handles = [layer.register_forward_pre_hook(follow) for layer in following]
     # This runs after each pass through a layer, not once at the end, because some networks use a layer twice (HRDA).
     handles += [layer.register_forward_hook(hold) for layer in following if layer in held]

@@ -47,7 +47,7 @@ def params_of(experiment: str) -> Params:
             recipes[name] = {"preset": name, "network": "dinov2_small", "training": {"crop": [144, 192]}}
         recipes["tuned_mean_teacher"] = recipes.pop("adapted") | {"control": "tuned_source"}
         recipes["tuned_source"] = recipes.pop("control")
-        raw = upgraded_params(raw)
+        raw = upgraded_params(raw, has_old_files=True)
     return check_params(dump(raw, sort_keys=False))
 
 

@@ -11,6 +11,7 @@ from helpers.toy_towns import NETWORK, TOWNS
 
 from crossfade.core.errors import UserError
 from crossfade.methods import METHODS
+from crossfade.models.batch_norm import statistics_of
 from crossfade.models.frame import FRAME_MODELS, deeplab_v2, deeplab_xception
 from crossfade.models.frame.deeplab_v3plus import DeepLab
 from crossfade.pipeline.config.schema import check_params
@@ -119,7 +120,10 @@ def test_every_method_takes_two_steps_or_is_refused(kind, place):
         trainer = Trainer(run.training, RUNTIME)
         method, domains = method_and_domains(run, trainer)
         before = [each.clone() for each in method.network.parameters()]
+        frozen = statistics_of(method.network.frame.coarse) if kind == "detailed_vit" else None
         trainer.fit(method, domains)
+        if frozen and name != "frozen_head":  # that method fits the head anew
+            torch.testing.assert_close(statistics_of(method.deployed().frame.coarse), frozen, msg=name)
         after = [*method.network.parameters()]
         assert all(each.isfinite().all() for each in after), name
         assert all(map(torch.equal, before, after)) == (name == "adabn"), name

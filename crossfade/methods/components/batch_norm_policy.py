@@ -3,7 +3,7 @@
 No single choice suits every target. The student's running statistics average over source and mixed batches, so they
 would pull an EMA teacher back toward the source; statistics that are estimated on target frames avoid that. But on real
 targets whose class frequencies differ from the source's, target statistics can lower mIoU, and the source's generalize
-better. The option `statistics` therefore has four values.
+better. The option `statistics` therefore has four values. It never changes the layers that a network has frozen.
 """
 
 from collections.abc import Iterable
