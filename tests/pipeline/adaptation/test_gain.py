@@ -24,7 +24,7 @@ from crossfade.pipeline.config.presets import merged, preset
 from crossfade.teachers.foundation_options import FoundationOptions
 from examples import render_belt
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
 SIZE, STREET = (192, 256), load_label_space("cityscapes19")
 SCORED = {"road": "asphalt", "building": "house facade", "vegetation": "foliage", "sky": "clouds", "car": "automobile"}
@@ -84,7 +84,6 @@ def test_the_street_model_gains_in_the_rain_with_the_source_mixed_in(drive, tmp_
     assert after > before + 5
 
 
-@pytest.mark.long
 def test_a_model_is_learned_from_names_alone(drive, tmp_path):
     teacher, names = FoundationOptions(**NAMED), [*SCORED.values()]
     adapted = cf.adapt(drive[0], classes=names, size=SIZE, out=tmp_path, teacher=teacher, steps=100, device="cpu")
@@ -140,6 +139,7 @@ def draw_belt(seed, is_real):
     return cv2.resize(image, None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA), labels[::2, ::2].copy()
 
 
+@pytest.mark.long
 def test_the_default_recipe_beats_its_control_across_a_domain_gap(tmp_path):
     """The simulator has plain colors and even light, and the footage has textures, stains, shadows and haze."""
     size, classes = (144, 192), [*render_belt.CLASSES]
