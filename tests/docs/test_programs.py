@@ -61,7 +61,7 @@ def test_the_method_of_the_manual_trains(tmp_path):
     page = EXTEND.read_text()
     (tmp_path / "min_entropy.py").write_text(re.findall(r"```python\n(.*?)```", page, flags=re.DOTALL)[0])
     section = yaml.safe_load(re.findall(r"```yaml\n(.*?)```", page, flags=re.DOTALL)[0])
-    section["recipes"]["min_entropy"]["training"] |= {"steps": 1, "crop": [64, 64]}
+    section["recipes"]["min_entropy"]["training"] = {"steps": 1, "crop": [64, 64]}
     section["networks"] = {"dinov2_small": TINY}
     section["adaptation"] = PARAMS["adaptation"] | {"optimizer": {"frozen_stride": 4}}
     (tmp_path / "params.yaml").write_text(yaml.safe_dump(PARAMS | section))
