@@ -320,7 +320,7 @@ def test_a_run_that_is_resumed_with_a_smaller_batch_cuts_no_patches_from_the_for
 
 def test_batch_of_one_with_batch_templates_is_an_error():
     with pytest.raises(UserError, match="templates: previous"):
-        steps(stcl(), 1, batch=1)
+        stcl().config.check_training(1, keep_aspect=False)
 
 
 def test_unknown_tail_class_is_an_error():

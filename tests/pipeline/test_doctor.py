@@ -133,7 +133,7 @@ def test_recipes_that_would_stop_are_shown_before_they_are_trained(project, monk
     (project / "params.yaml").write_text(yaml.safe_dump(PARAMS | more))
     line, other = found(project)
     assert other.endswith("nowhere: set `folder` of the teacher to the folder that contains the files")
-    assert line.startswith("recipe error: recipe 'far': this recipe needs optical flow from each frame of")
+    assert line.startswith("recipe error: recipes.far: this recipe needs optical flow from each frame of")
     assert "to the frame 3 before it, and there is none: add 3 to optical_flow." in line
     monkeypatch.chdir(project)
     assert main(["doctor"]) == 1

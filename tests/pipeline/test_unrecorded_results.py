@@ -27,6 +27,12 @@ stages:
 """
 
 
+@pytest.fixture(autouse=True)
+def project(tmp_path):
+    """Checkpoints are kept only where DVC can record a model."""
+    (tmp_path / "dvc.yaml").touch()
+
+
 @pytest.fixture
 def trained(tmp_path):
     """The workspace, and the checkpoints of a finished training and of another one with other numbers."""

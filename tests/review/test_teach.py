@@ -31,7 +31,7 @@ from crossfade.teachers.regions.masks import Regions
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import RegionFinder
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 CLASSES = ["water", "reef", "<b>fish</b>"]
 ADAPT = ["adapt", "dive.mp4", "--classes", "classes.txt", "--out", "adapted", "--steps", "4", "--workers", "1"]

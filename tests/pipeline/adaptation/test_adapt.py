@@ -42,7 +42,7 @@ from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.teach import load_fitted
 from crossfade.training.trainer import Trainer
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 ROOT = Path(__file__).resolve().parents[3]
 ADAPT = ["adapt", "drive.mp4", "--out", "adapted", "--device", "cpu", "--workers", "1"]

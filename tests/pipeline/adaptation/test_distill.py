@@ -25,7 +25,7 @@ from crossfade.teachers.select import labeled_frames
 from crossfade.training.config import Runtime
 from crossfade.training.trainer import Trainer
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 NAMES, SMALL = ("--classes", "water", "reef", "fish", "--steps", "3"), "mine/models/distilled"
 

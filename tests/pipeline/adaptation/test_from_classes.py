@@ -20,7 +20,7 @@ from crossfade.pipeline.adaptation.report import Report
 from crossfade.pipeline.config.schema import read_params
 from crossfade.teachers.regions.sam import RegionFinder
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 CLASSES = ["water", "reef = coral, rock", "<b>fish</b>: a small fish"]
 NAMES = ("water", "reef", "<b>fish</b>")

@@ -28,7 +28,7 @@ from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.select import varied_frames
 from crossfade.training.config import Runtime
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 CLASSES = ["water", "reef = coral, rock", "fish: a small fish"]
 NAMES = ("water", "reef", "fish")

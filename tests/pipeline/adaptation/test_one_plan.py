@@ -36,7 +36,7 @@ from crossfade.pipeline.engines.warm import warm_python
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 SHAPE = (72, 96)
 ADAPT = ["adapt", "footage", "--source", "sim", "--out", "result", "--device", "cpu", "--workers", "1"]

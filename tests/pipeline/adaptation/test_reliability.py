@@ -26,7 +26,7 @@ from crossfade.pipeline.teach import located_answers
 from crossfade.teachers.answers.file import Answer, read_answers, write_answers
 from crossfade.training.config import Runtime
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 VIDEOS = ("front/drive.mp4", "rear/drive.mp4", "frames")
 """Two videos of one name, and a folder of frames."""
