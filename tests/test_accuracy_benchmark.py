@@ -104,7 +104,7 @@ def test_the_belt_is_rendered_and_adapted_to_under_other_names(belt):
 
 
 def test_each_way_to_retrain_a_result_gives_another_model(belt):
-    rows = ["warped", "stcl", "clips", "aligned", "tuned1"]
+    rows = ["not_carried", "stcl", "clips", "aligned", "tuned1"]
     assert accuracy.main([*belt, "--rows", "control", *rows]) == 0
     adapted, folders = Path("work/models/belt-adapted-0"), {row: f"work/models/belt-{row}-0" for row in rows}
     assert weights(adapted / "models/source") == weights(part(adapted, "control"))

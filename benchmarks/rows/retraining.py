@@ -52,7 +52,7 @@ STCL = {
 """STCL's mixing of single frames, on the default's pseudo-labels."""
 ALL_DIRECTIONS = {"mixing": {"directions": ["S->S", "S->T", "T->S", "T->T"]}}
 WAYS: dict[str, dict[str, Any]] = {
-    "warped": {"teachers": {TEACHER: {"propagate": 2}}},
+    "not_carried": {"teachers": {TEACHER: {"propagate": 0}}},
     "no_time": {"teachers": {TEACHER: {"vote": {"time_decay": 0.0}}}},
     "no_renewal": {"recipes": {ADAPTED: {"method": {"anchor": 1.0}}}},
     "stcl": {"recipes": {ADAPTED: {"method": STCL}}},

@@ -142,7 +142,7 @@ class VoteConfig(Section):
         sure_likeness: From this likeness on, a disputed region wins, whatever the weight of its candidate is.
         false_likeness: Below this likeness, regions become background even if all candidates agree on them, provided
             that they make up a tenth of what a candidate finds of their class.
-        time_decay: In a video, the votes of the next labeled frame count by this factor where optical flow tracks a
+        time_decay: In a clip, the votes of the next labeled frame count by this factor where optical flow tracks a
             pixel there, those of the one after it by its square, and so on in both directions; 0: they do not.
         prior_powers: A student overstates rare classes. So its probabilities are multiplied by the classes' shares of
             the source, to one of these powers: the most consistent one, up to that which gives it those shares.
@@ -176,7 +176,7 @@ class TeacherOptions(Section):
         train_labels: How many labeled frames of the target the teacher learns from; null: none.
         refine: How its probabilities become pseudo-labels.
         propagate: Over how many frames before and after each labeled one the pseudo-labels are warped along optical
-            flow; 0: they are not.
+            flow; 0: they are not; null: as far as it tracks most of a frame.
         answers: An answers.json of `crossfade review`, relative to the project. The teacher learns from its answers,
             except those about frames that are scored with labels.
         source_model: The folder or name of the model that is adapted, if the recipe trains another network or the
@@ -189,7 +189,7 @@ class TeacherOptions(Section):
     frames: PositiveInt = 40
     train_labels: PositiveInt | None = None
     refine: RefinementConfig = RefinementConfig()
-    propagate: NonNegativeInt = 2
+    propagate: NonNegativeInt | None = 2
     answers: str | None = None
     source_model: str | None = None
     vote: VoteConfig | None = VoteConfig()

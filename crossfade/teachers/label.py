@@ -5,6 +5,7 @@ the classes, whatever ids the user's own labels have. An interrupted call finds 
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import pairwise
 from pathlib import Path
 
 import numpy as np
@@ -17,6 +18,7 @@ from crossfade.core.versions import RENUMBERING
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.label_space import IGNORE, POSITIONS, LabelSpace
 from crossfade.data.manifest import Video
+from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.media.optical_flow.warp import warp_labels
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.base import Teacher
@@ -24,9 +26,12 @@ from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.images import with_label_images
 from crossfade.teachers.refine import Refiner
 from crossfade.teachers.select import labeled_frames
+from crossfade.teachers.tracks import tracks
 
 MIN_TRACKED_SHARE = 0.7
 """Share of a frame's pixels that optical flow has to reach. With less, frames are too far apart for it to be right."""
+MIN_TRUST = 0.5
+"""The trust in its track that a pixel needs to get a label."""
 
 
 def write_pseudo_labels(
@@ -81,11 +86,11 @@ def overrule_labels(domain: Domain, truth: Domain, folder: Path) -> Domain:
     return read_pseudo_labels(domain, folder)
 
 
-def propagate_labels(labeled: Domain, reach: int, folder: Path) -> int:
+def propagate_labels(labeled: Domain, reach: int | None, folder: Path) -> int:
     """Warp the labels of a domain onto unlabeled frames, up to `reach` frames away; returns how many got labels.
 
-    Each frame gets those of the nearest labeled one, and 255 where the forward-backward check of the optical flow
-    fails. They are written into the folder of `write_pseudo_labels`.
+    Each frame gets those of the nearest labeled one, and 255 where its pixels cannot be tracked there. They are written
+    into the folder of `write_pseudo_labels`. Without a `reach`, they go as far as the optical flow carries them.
     """
     files, written = label_files(labeled, folder), 0
     for video in labeled.videos:
@@ -106,24 +111,19 @@ def reading_version(space: LabelSpace) -> dict[str, int]:
     return {"renumbering": RENUMBERING} if space.renumbers else {}
 
 
-def _warped(domain: Domain, video: Video, reach: int) -> Iterator[tuple[int, NDArray[np.uint8]]]:
+def _warped(domain: Domain, video: Video, reach: int | None) -> Iterator[tuple[int, NDArray[np.uint8]]]:
     """Yield each frame of a video that its labels can be warped onto, with the warped labels."""
-    keys = [k for k, frame in enumerate(video.frames) if frame.label is not None]
-    archive = domain.archive(video) if keys and reach else None
-    if archive is None:
-        return
-    with archive:
-        for key, step in ((key, step) for key in keys for step in (-1, 1)):
-            labels = torch.from_numpy(domain.label_of(video, key).astype(np.int64))[None]
-            tracked = torch.zeros_like(labels)  # apart from the labels, whose disputed pixels are ignored too
-            for k in range(key + step, key + step * (reach + 1), step):
-                if (k, k - step) not in archive.pairs or keys[int(np.abs(np.subtract(keys, k)).argmin())] != key:
+    keys = [k for k, frame in enumerate(video.frames) if frame.label is not None] if reach != 0 else []
+    most = len(video.frames) if reach is None else reach
+    middles = [(before + after) // 2 for before, after in pairwise(keys)]
+    nearest = zip(keys, [0, *(k + 1 for k in middles)], [*middles, len(video.frames) - 1], strict=False)
+    for key, first, last in nearest:
+        labels = torch.tensor(domain.label_of(video, key))[None]
+        for stop in (max(first, key - most), min(last, key + most)):
+            for track in tracks(domain, video, key, stop):
+                if (trusted := track.trust >= MIN_TRUST).float().mean() < MIN_TRACKED_SHARE:
                     break
-                optical_flow = archive.read_tensors(k, k - step, domain.size)
-                labels, tracked = (warp_labels(each, optical_flow, IGNORE) for each in (labels, tracked))
-                if (tracked != IGNORE).float().mean() < MIN_TRACKED_SHARE:
-                    break
-                yield k, labels[0].to(torch.uint8).numpy()
+                yield track.frame, warp_labels(labels, OpticalFlow(track.flow, trusted[None, None]))[0].numpy()
 
 
 def label_files(domain: Domain, folder: Path) -> dict[str, Path]:

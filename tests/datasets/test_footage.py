@@ -51,6 +51,16 @@ def look(path: Path, **options) -> tuple[Survey, FootageConfig]:
     return survey_video(open_frames(path), config.rate), config
 
 
+def test_clips_to_train_on_are_joined_within_a_shot_and_keep_their_frames(tmp_path):
+    video = drive(tmp_path / "a.mp4", [(20, 2), (28, 3)])
+    config = FootageConfig(videos=str(video), clip_frames=4, validation=0.1)
+    short, joined = (prepare(config.model_copy(update={"joined_frames": n}), tmp_path / str(n)) for n in (0, 16))
+    assert [len(clip.frames) for clip in joined.split("train")] == [16, 4, 16, 8]
+    for split in ("train", "val"):
+        first, second = ([f.time for clip in each.split(split) for f in clip.frames] for each in (short, joined))
+        assert first == second
+
+
 def test_shots_are_cut_where_the_picture_changes(tmp_path):
     seen, config = look(drive(tmp_path / "a.mp4", [(20, 2), (25, 3)]))
     assert len(seen.times) == 45

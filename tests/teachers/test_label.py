@@ -50,6 +50,14 @@ def test_labels_follow_the_motion_and_leave_out_what_came_into_view(target, tmp_
         assert known.all() == (k in (3, 5))
 
 
+def test_without_a_reach_each_frame_gets_the_labels_of_the_nearest_one(target, tmp_path):
+    found = propagated(target, (2, 8), None, tmp_path / "labels")
+    assert list(found) == [*range(12)]
+    for k, labels in found.items():
+        assert (labels[labels != 255] == scene(k)[labels != 255]).all()
+    assert (found[3] == 255).sum() < (found[5] == 255).sum() > (found[6] == 255).sum()
+
+
 def test_labels_stay_where_optical_flow_is_missing_or_mostly_invalid(target, tmp_path, monkeypatch):
     assert list(propagated(replace(target, optical_flow=None), (3,), 2, tmp_path / "none")) == [3]
     assert list(propagated(target, (3,), 0, tmp_path / "off")) == [3]

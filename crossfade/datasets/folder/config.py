@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Annotated, Literal
 
-from pydantic import Field, PositiveFloat, PositiveInt
+from pydantic import Field, NonNegativeInt, PositiveFloat, PositiveInt
 
 from crossfade.core.files import expanded
 from crossfade.data.label_space import OWN
@@ -47,6 +47,8 @@ class OwnFolderConfig(FolderConfig):
         folders: how many folders paths.yaml has to name, so that none is forgotten on another machine.
         clip_frames: frames per clip of videos; None: 12. With it, images are stored as clips too, exactly as
             `crossfade adapt` does, unless they have splits or labels to score, or `images` or `sequences` is set.
+            With `sequences: true`, it is the length of the runs of images of which `frames` keeps some.
+        joined_frames: as for `footage`, for the clips that are stored.
         validation: the share of those clips without labels that is held out, unless `splits` has `val`.
     """
 
@@ -65,6 +67,7 @@ class OwnFolderConfig(FolderConfig):
     more_roots: tuple[Path, ...] = Field(default=(), repr=False)
     folders: PositiveInt = Field(default=1, repr=False)
     clip_frames: int | None = Field(default=None, ge=3, repr=False)
+    joined_frames: NonNegativeInt = Field(default=0, repr=False)
     validation: float = Field(default=0.2, gt=0, lt=1, repr=False)
     labels_apart: bool = Field(default=False, repr=False)
 

@@ -348,6 +348,7 @@ def _clips_of(config: OwnFolderConfig, folders: Iterable[Path], labels: FootageL
         videos=tuple(sorted(map(str, folders))),
         rate=config.rate,
         clip_frames=length,
+        joined_frames=config.joined_frames,
         clips=max(2, (config.frames or 720) // length),
         height=config.height,
         validation=min(float(config.splits.get("val", config.validation)), 0.9),

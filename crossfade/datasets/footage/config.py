@@ -83,6 +83,8 @@ class FootageConfig(Section):
         rate: frames per second within a clip (of a folder of frames: the rate at which it was recorded).
         clip_frames: frames per clip; shorter remainders of a shot are left out. Clips are shorter if there would be too
             few otherwise.
+        joined_frames: clips to train on that follow each other in a shot are joined, up to this many frames, so that
+            optical flow links them; 0: none are.
         clips: the largest number of clips that are kept, evenly spaced over all clips that were found.
         height: larger frames are reduced to this height, pixels.
         validation: share of the clips that form the split "val", the last ones; they are never trained on.
@@ -105,6 +107,7 @@ class FootageConfig(Section):
     found: str = ""
     rate: float = Field(default=CLIP_RATE, gt=0, le=120)
     clip_frames: int = Field(default=12, ge=3)
+    joined_frames: NonNegativeInt = Field(default=0, repr=False)
     clips: int = Field(default=60, ge=2)
     height: int = Field(default=480, ge=32)
     validation: float = Field(default=0.2, gt=0, lt=1)

@@ -37,7 +37,7 @@ from crossfade.datasets.footage.labels import (
     plan_clips,
     read_clips,
 )
-from crossfade.datasets.footage.survey import Stretch, Survey, find_stretches, shot_starts, survey_video
+from crossfade.datasets.footage.survey import Stretch, Survey, find_stretches, join_stretches, shot_starts, survey_video
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.labels.batches import joined
 from crossfade.labels.classes.id_table import IdTable, read_table
@@ -113,10 +113,10 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1, *, score_all:
     selected, splits = _select_batches(found, config, least - 1) if found else ([], [])
     splits = ["train"] * len(splits) if score_all else splits
     kept = [replace(clip.video, batch=config.batch_of(clip.source)) for clip in labeled]
-    same = []
-    with ProgressBar(f"writing clips of {folder.name}", len(selected)) as bar:
+    same, stored = [], join_stretches([*zip(selected, splits, strict=True)], surveys, config)
+    with ProgressBar(f"writing clips of {folder.name}", len(stored)) as bar:
         for v, source in enumerate(sources):
-            wanted = [(s, split) for s, split in zip(selected, splits, strict=True) if s.video == v]
+            wanted = [(stretch, split) for stretch, split in stored if stretch.video == v]
             for video in _write_stretches(source, surveys[v], wanted, config, folder):
                 kept.append(replace(video, batch=config.batch_of(v)))
                 same += _same_frames(video, [clip.video for clip in apart if clip.source == v], config.rate)

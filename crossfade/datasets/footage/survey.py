@@ -1,7 +1,7 @@
 """The first pass over a video: finds where shots begin and where something moves, and plans the clips."""
 
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 
 import cv2
 import numpy as np
@@ -113,6 +113,22 @@ def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[St
         with_motion = [start for part in parts if moving[part].all() for start in clips_of(part)]
         found += [Stretch(video, start, length) for start in with_motion or spread_evenly(clips_of(shot), STILL_CLIPS)]
     return found
+
+
+def join_stretches(
+    clips: Sequence[tuple[Stretch, str]], surveys: Sequence[Survey], config: FootageConfig
+) -> list[tuple[Stretch, str]]:
+    """Join the clips, given with their splits, that are trained on and continue each other, up to `joined_frames`."""
+    joined, cuts = [*clips[:1]], [shot_starts(survey, config) for survey in surveys]
+    for clip, split in clips[1:]:
+        last, its_split = joined[-1]
+        follows = (clip.video, clip.first) == (last.video, last.first + last.count) and not cuts[clip.video][clip.first]
+        fits = min(last.count, clip.count) > 1 and last.count + clip.count <= config.joined_frames
+        if follows and fits and split == its_split == "train":
+            joined[-1] = replace(last, count=last.count + clip.count), split
+        else:
+            joined.append((clip, split))
+    return joined
 
 
 def shot_starts(survey: Survey, config: FootageConfig) -> np.ndarray:

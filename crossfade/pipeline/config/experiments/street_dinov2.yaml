@@ -48,7 +48,7 @@ teachers:              # they write pseudo-labels for the target before a recipe
   dinov2:
     preset: dinov2_names
     street_head: true  # it starts from the head that has learned rendered streets, like the source
-    propagate: 0
+    propagate: null    # as far as the optical flow carries the labels
     vote:
       candidates: [teacher, refined_teacher, recolored]
       scored_frames: 40
