@@ -31,7 +31,7 @@ UNPLANNED = "# The demo plans its experiment after it has rendered the data.\n"
 
 def planned(data: Path) -> str:
     """Return the text of the experiment for the rendered data."""
-    plan = yaml.safe_load(plan_experiment(Side(data / "sim"), Side(data / "footage"), None, lean=True).plan.text)
+    plan = yaml.safe_load(plan_experiment(Side(data / "sim"), Side(data / "footage"), None).plan.text)
     changes = yaml.safe_load(CHANGES.read_text())
     values = merged(plan | {"pairs": {PAIR: plan["pairs"]["own"]}}, changes)
     values["recipes"] = {name: values["recipes"][name] for name in changes["recipes"]}

@@ -47,7 +47,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     own.add_argument(
         "--target-classes", metavar="FILE", help="the target's label mapping, if its ids differ from the source's"
     )
-    own.add_argument("--lean", action="store_true", help="only the recipes `adapted` and `control`")
+    own.add_argument("--lean", action="store_true", help="only the recipes `adapted` and `control`, without `stcl`")
+    own.add_argument(
+        "--recipe",
+        action="append",
+        metavar="NAME",
+        help="add a method such as mic, tps or oracle, with the control's network and steps; repeat it for more",
+    )
     own.add_argument(
         "--distill", action="store_true", help="add `distilled`, a small, fast network that learns from it"
     )
@@ -99,7 +105,7 @@ def _plan(options: argparse.Namespace) -> "Experiment":
     from crossfade.datasets.inspection import Side
     from crossfade.evaluation.label_check import check_domains
     from crossfade.pipeline.adaptation.init_experiment import plan_experiment
-    from crossfade.pipeline.config.students import BUDGETS
+    from crossfade.pipeline.config.students import BUDGETS, STCL
     from crossfade.pipeline.named_models import load_named_model
 
     labels: Path | Literal[False] | None = False if str(options.target_labels) == "none" else options.target_labels
@@ -109,7 +115,8 @@ def _plan(options: argparse.Namespace) -> "Experiment":
     source = Side(first, options.source_labels, more_roots=more)
     target = Side(options.target, labels, options.target_classes, options.labels)
     extras = {"distill": options.distill, "memory": options.memory, "streets": names_streets(options.source)}
-    own = plan_experiment(source, target, options.classes, options.budget or BUDGETS[0], options.lean, **extras)
+    others = [*dict.fromkeys([STCL] * (not options.lean) + (options.recipe or []))]
+    own = plan_experiment(source, target, options.classes, options.budget or BUDGETS[0], others, **extras)
     said = [*own.sentences]
     if own.street_space is not None:
         said += check_domains(load_named_model("street-lite0"), own.street_space, own.source, own.assumed_target)
@@ -122,7 +129,7 @@ def _uses_own_data(options: argparse.Namespace) -> bool:
     from crossfade.pipeline.config.experiments import DEFAULT
 
     keys = ("source", "target", "classes", "source_labels", "target_labels", "target_classes", "labels", "budget")
-    given = options.lean or options.distill or options.memory or any(getattr(options, key) for key in keys)
+    given = any(getattr(options, key) for key in (*keys, "lean", "recipe", "distill", "memory"))
     if options.result is not None and (given or options.experiment != DEFAULT):
         raise UserError(
             "--from takes all from the result: leave out the other options, and edit params.yaml afterwards"

@@ -74,6 +74,7 @@ class ClipNeeds:
             domain stands in for its missing neighbors.
         labeled_share: Of a target with pseudo-labels, the share of the clips that are drawn from the frames which have
             some. The others are drawn from all frames.
+        may_be_still: Whether a domain of single images will do, as clips in which nothing moves.
     """
 
     offsets: tuple[int, ...] = (0,)
@@ -81,6 +82,7 @@ class ClipNeeds:
     labels: bool = False
     requires_optical_flow: bool = False
     labeled_share: float = field(default=1.0, repr=False)
+    may_be_still: bool = field(default=False, repr=False)
 
     @staticmethod
     def of(past: int, labels: bool, optical_flow: bool = True) -> "ClipNeeds":

@@ -84,7 +84,10 @@ class Side:
 
 
 class DomainSummary(NamedTuple):
-    """One domain: the (H, W) of some frames, its scored split, examples, their label reader, and notes."""
+    """One domain: the (H, W) of some frames, its scored split, examples, their label reader, and notes.
+
+    It `has_sequences` if its images follow each other as frames, and `has_videos` if it consists of video files.
+    """
 
     sizes: Sequence[tuple[int, int]]
     scored: str
@@ -94,6 +97,7 @@ class DomainSummary(NamedTuple):
     labels: Sequence[Label] = ()
     has_own_splits: bool = False
     has_sequences: bool = False
+    has_videos: bool = False
 
 
 def inspect_target(target: Side, source: Side, space: LabelSpace) -> tuple[Side, dict[str, DomainSummary]]:
@@ -152,8 +156,7 @@ def inspect_domain(name: str, side: Side) -> DomainSummary:
     config = OwnFolderConfig.model_validate({**side.places, "frames": SAMPLED_LABELS, **side.section})
     with error_context(name):
         files = find_files(config.model_copy(update={"splits": {"train": 1.0}}) if name == "source" else config)
-        scored = "val"
-        has_sequences = not files.images
+        scored, has_sequences = "val", False
         if files.images:
             videos = find_videos(config.model_copy(update={"frames": None}), files)
             scored = scored_split(files, videos)
@@ -170,19 +173,19 @@ def inspect_domain(name: str, side: Side) -> DomainSummary:
                 frame for source in spread_evenly(opened.sources, PREVIEW_FRAMES) for _, _, frame in source.picked({0})
             )
             frames = [Example.of("first frame of a video", frame) for frame in firsts]
+        found = DomainSummary(
+            sizes, scored, frames, None, notes, has_sequences=has_sequences, has_videos=not files.images
+        )
         if not labels:
-            return DomainSummary(sizes, scored, frames, None, notes, has_sequences=has_sequences)
+            return found
         checked = spread_irregularly(labels, MAX_ORIENTATION_CHECKS)
         reader = LabelReader(checked, id_table(config))
-        return DomainSummary(
-            sizes,
-            scored,
-            read_examples(checked, reader, SAMPLED_LABELS),
-            reader,
-            [*notes, *reader.sentences()],
-            labels,
-            own_splits(files) is not None,
-            has_sequences,
+        return found._replace(
+            examples=read_examples(checked, reader, SAMPLED_LABELS),
+            reader=reader,
+            notes=[*notes, *reader.sentences()],
+            labels=labels,
+            has_own_splits=own_splits(files) is not None,
         )
 
 

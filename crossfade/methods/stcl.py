@@ -213,7 +213,7 @@ class STCL(PseudoLabelMethod):
     @property
     def source_needs(self) -> ClipNeeds | None:
         """Describe the labeled source clips of a step: as long as the network's input, with optical flow."""
-        return ClipNeeds.of(self.network.past, labels=True)
+        return replace(ClipNeeds.of(self.network.past, labels=True), may_be_still=True)
 
     @property
     def target_needs(self) -> ClipNeeds | None:

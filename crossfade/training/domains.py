@@ -6,6 +6,7 @@ from typing import NamedTuple, Protocol, final
 from crossfade.core.errors import NoVideoError, UserError
 from crossfade.data.clip import ClipNeeds
 from crossfade.data.dataset import ClipDataset, Clips, Domain, JoinedClips
+from crossfade.data.manifest import are_stills
 from crossfade.methods.base import Method
 from crossfade.methods.components.self_training_method import SelfTrainingMethod
 
@@ -136,7 +137,7 @@ def check_spans(domain: Domain, needs: ClipNeeds) -> None:
         UserError: the domain has single images, or a span is missing; the message names the shortest one.
     """
     name = domain.manifest.data_set
-    if len(needs.offsets) > 1 and all(len(video.frames) == 1 for video in domain.videos):
+    if len(needs.offsets) > 1 and not needs.may_be_still and are_stills(domain.videos):
         raise NoVideoError(
             f"this recipe needs {len(needs.offsets)} consecutive frames, and '{name}' has single images: choose a "
             "method and a network that take single frames, such as quadmix, or a data set of videos"

@@ -32,12 +32,12 @@ def film(suffix, labeled, length=36):
             write_png(Path(f"marked/{name}{'_' if suffix else '/'}{k:03d}.png"), IDS)
 
 
-def init():
+def init(*words):
     write_video("sim/images", pan(9, 3))
     for k in range(3):
         write_png(Path(f"sim/labels/{k:03d}.png"), IDS)
     Path("sim/classes.txt").write_text("belt\ncrate\n")
-    assert main(["init", "mine", "--source", "sim", "--target", "footage", "--target-labels", "marked"]) == 0
+    assert main(["init", "mine", "--source", "sim", "--target", "footage", "--target-labels", "marked", *words]) == 0
     return read_params(Path("mine/params.yaml"))
 
 
@@ -60,7 +60,6 @@ def test_a_new_project_scores_every_label_and_adapts_to_other_frames(suffix, cap
     init()
     assert "split val: 12 of 12 labels\n" in capsys.readouterr().out
     params = read_params(Path("mine/params.yaml"))
-    assert "oracle" in params.recipes
     found = prepare_data_set(params.data_sets["target"], Path("target").absolute())
     assert "split val: 12 of 12 labels\n" in capsys.readouterr().out
     assert labels(found) == [0, 12]
@@ -109,7 +108,7 @@ def test_a_target_with_every_frame_labeled_keeps_some_to_adapt_to(suffix, capsys
 @pytest.mark.parametrize("count", [1, 10])
 def test_init_says_what_is_trained_on_and_whether_the_oracle_is(suffix, count, capsys):
     film(suffix, range(count), 10)
-    init()
+    init("--recipe", "oracle")
     assert "source: training on 3 labeled frames\n" in (said := capsys.readouterr().out)
     assert ("`oracle` learns a part" in said) == (count == 1)
 
@@ -144,16 +143,16 @@ def test_a_video_beside_folders_of_images_is_named(capsys):
 @both_kinds
 def test_the_oracle_gets_a_model_that_is_scored_on_the_labels_it_has_not_learned(suffix, monkeypatch):
     film(suffix, (2, 3), 10)
-    init()
+    init("--lean", "--recipe", "oracle")
     monkeypatch.chdir("mine")
     monkeypatch.setenv("CROSSFADE_TRACKING", "off")
     raw = yaml.safe_load(Path("params.yaml").read_text())
     raw["pairs"]["own"]["size"] = [64, 96]
-    raw["networks"]["lite0"] = {"preset": "mobilenet", "encoder": "test_efficientnet", "pretrained": False}
+    raw["networks"] = {"small": {"preset": "mobilenet", "encoder": "test_efficientnet", "pretrained": False}}
     raw["pretraining"]["training"] = raw["adaptation"] = {"steps": 1, "batch": 2}
-    raw["recipes"] = {name: raw["recipes"][name] for name in ("source_only", "oracle")}
+    methods = {"source_only": {"name": "supervised"}, "oracle": raw["recipes"]["oracle"]["method"]}
+    raw["recipes"] = {name: {"network": "small", "method": method} for name, method in methods.items()}
     raw["continued"] = {"heir": raw["recipes"]["source_only"] | {"start": "oracle"}}
-    del raw["networks"]["dinov2_small"]
     Path("params.yaml").write_text(yaml.safe_dump(raw))
     place, params = Workspace(), read_params()
     for recipe, count in {"source_only": 6, "oracle": 2, "heir": 2}.items():

@@ -35,12 +35,14 @@ def shrink(file):
     """Leave two recipes of two steps in the params.yaml of `crossfade init`, of which one has a teacher."""
     params = yaml.safe_load(file.read_text())
     params["pairs"]["own"]["size"] = [48, 64]
-    recipes = {name: params["recipes"][name] for name in ("source_only", "dinov2_stcl")}
-    recipes["dinov2_stcl"]["training"]["steps"] = 2
+    recipes = {
+        "source_only": {"network": "lite0", "method": {"name": "supervised"}, "training": {"steps": 0}},
+        "dinov2_stcl": {"network": "lite0", "preset": "dinov2_stcl", "training": {"steps": 2}},
+    }
     teacher = TEACHER | {"head": {"source_steps": 10, "target_steps": 1, "batch": 16}}
     params |= {"networks": {"lite0": NETWORK}, "teachers": {"dinov2": teacher}, "recipes": recipes, "continued": {}}
-    for training in (params["pretraining"]["training"], params["adaptation"]):
-        training |= {"steps": 2, "batch": 2, "crop": [48, 48]}
+    params["adaptation"] = {"steps": 2, "batch": 2, "crop": [48, 48]}
+    params["pretraining"] = {"training": {**params["adaptation"]}}
     file.write_text(yaml.safe_dump(params, sort_keys=False))
 
 

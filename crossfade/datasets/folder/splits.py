@@ -72,7 +72,8 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
         return _split_by_labels(files, CLIP_FRAMES if sequences else 1, config.frames)
     found: list[tuple[str, Sequence[Picture]]] = []
     for split, images in _assign_splits(config, files, sequences).items():
-        length = 1 if not sequences else CLIP_FRAMES if config.frames else len(images)
+        cut = (config.sequences and config.clip_frames) or CLIP_FRAMES
+        length = 1 if not sequences else cut if config.frames else len(images)
         runs = [[*group] for _, group in groupby(images, _sequence_of)]
         clips = [run[k : k + length] for run in runs for k in range(0, len(run), length)]
         if config.frames is not None:

@@ -36,7 +36,8 @@ class Given:
         answers: whether the project has answers of `crossfade review`.
         copies: the folder into which a teacher of another library is converted.
         scored: the target's split that is evaluated.
-        baselines, oracle: whether simpler methods join, and among them one that reads the target's labels.
+        others: the methods that the default recipe is compared with, by their names in plans.yaml.
+        target_is_video, source_is_video: whether these can read clips there.
     """
 
     start: Start
@@ -59,8 +60,9 @@ class Given:
     distill: bool = False
     memory: bool = False
     scored: str = "val"
-    baselines: bool = False
-    oracle: bool = False
+    others: Sequence[str] = ()
+    target_is_video: bool = False
+    source_is_video: bool = False
 
     @property
     def recipe(self) -> Literal["source", "names", "model"]:

@@ -27,6 +27,7 @@ from crossfade.datasets.inspection import (
 from crossfade.datasets.own_lists import describe_other_list
 from crossfade.datasets.source_folder import source_config
 from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
+from crossfade.evaluation.report.comparison import ORACLE
 from crossfade.labels.classes.source_classes import source_classes
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import short
@@ -42,7 +43,7 @@ from crossfade.pipeline.adaptation.given import Given
 from crossfade.pipeline.adaptation.plan import Plan, make_plan
 from crossfade.pipeline.adaptation.start import Start
 from crossfade.pipeline.config.schema import check_params
-from crossfade.pipeline.config.students import ADAPTED, BUDGETS, SOURCE, TARGET, TEACHER
+from crossfade.pipeline.config.students import ADAPTED, BUDGETS, CONTROL, SOURCE, TARGET, TEACHER
 from crossfade.teachers.names.phrases import class_phrases
 from crossfade.teachers.names.siglip import SIGLIP
 from crossfade.teachers.regions.sam import SAM, TINY
@@ -80,15 +81,15 @@ def plan_experiment(
     target: Side,
     classes: Path | None,
     budget: str = BUDGETS[0],
-    lean: bool = False,
+    others: Sequence[str] = (),
     distill: bool = False,
     memory: bool = False,
     streets: bool = False,
 ) -> Experiment:
     """Plan the adaptation from labeled images to images or videos whose `labels`, if any, only serve for scores.
 
-    `classes` is the file that lists the classes; with None, they are read from the source's files. A `lean` experiment
-    has no baselines but the control. The other arguments are those of `Given`.
+    `classes` is the file that lists the classes; with None, they are read from the source's files. The other arguments
+    are those of `Given`.
 
     Raises:
         UserError: something is missing, or labels and classes do not fit.
@@ -116,11 +117,15 @@ def plan_experiment(
     labels = read_classes_at_full_size(known.labels, LabelReader(known.labels, known.reader.table), space)
     folder, opened = _target_folder(target, found, budget == "gpu")
     shapes = [each.size for each in opened] or found.sizes
-    has_oracle = not lean and found.reader is not None and not trained
+    if (has_oracle := ORACLE in others) and (found.reader is None or trained):
+        raise UserError(
+            f"--recipe {ORACLE} learns a part of the target's labels, and is scored on the others: give "
+            "--target-labels, and leave out --labels"
+        )
     given = Given(
         replace(start, space=space), folder, usual_shape(shapes), _source_folder(source, target, known), {*shapes},
         opened, labels, trained, streets, budget=budget, distill=distill, memory=memory, scored=found.scored,
-        baselines=not lean, oracle=has_oracle,
+        others=others, target_is_video=found.has_sequences or found.has_videos, source_is_video=known.has_sequences,
     )  # fmt: skip
     plan = make_plan(given)
     params = check_params(plan.text, plan.paths)
@@ -148,6 +153,8 @@ def plan_experiment(
         f"{params.teachers[TEACHER].frames} frames that the teacher labels"
         + (", and one of every clip" if budget == "gpu" else "; for a GPU or a cluster, give --budget gpu")
     )
+    if others:
+        said.append(f"beside it, {params.training_of(CONTROL).steps} steps each: {', '.join([CONTROL, *others])}")
     assumed = None
     if found.reader is None:
         which = "other labels" if trained else "labels"

@@ -15,7 +15,7 @@ from typing import Any
 from pydantic import BaseModel
 from torch import nn
 
-from crossfade.core.errors import error_context
+from crossfade.core.errors import UserError, error_context, unknown_name
 from crossfade.core.yaml_files import dump, parse, read_text
 from crossfade.data.dataset import fitted_size
 from crossfade.data.label_space import OWN
@@ -42,6 +42,7 @@ from crossfade.pipeline.config.students import (
     PAIR,
     SOURCE,
     START,
+    STCL,
     TARGET,
     TEACHER,
 )
@@ -64,7 +65,8 @@ LONG_STEPS, LONG_START_SHARE = 1200, 0.25
 TITLE = f"""The experiment that crossfade has planned for your data; paths.yaml says where these are.
 #
 # `{ADAPTED}` is the default recipe. With a source, `{CONTROL}` learns from that alone, for as many steps as `{ADAPTED}`
-# and the student of its vote together. Add seeds before you trust a small difference.
+# and the student of its vote together, and so long does any other method train. Add seeds before you trust a small
+# difference.
 # The sections `pretraining` and `adaptation` give networks and recipes whatever they and their presets do not state.
 # docs/params.md in crossfade's repository explains the keys and the presets"""
 
@@ -114,11 +116,9 @@ def make_plan(given: Given) -> Plan:
     factor = _fit_steps(values, given)
     _fit_distilled(values, given, factor, usual)
     _add_labels(values, given)
+    _add_others(values, given)
     data_sets, paths = _data_sets(values, given)
-    sections = _sections(values, given, data_sets)
-    return Plan(
-        _with_baselines(sections, values, given) if given.baselines else sections, paths, values["size"], reasons
-    )
+    return Plan(_sections(values, given, data_sets), paths, values["size"], reasons)
 
 
 def _merged_parts(given: Given) -> Values:
@@ -237,13 +237,36 @@ def _add_labels(values: Values, given: Given) -> None:
         values["teacher"]["train_labels"] = values[ADAPTED]["train_labels"] = given.labeled
 
 
+def _add_others(values: Values, given: Given) -> None:
+    """Add the methods that the default is compared with, and the clips and the optical flow that these read."""
+    plans, values["others"] = read_plans()["others"], {}
+    of_clips = plans["target_video"] | plans["both_video"] if given.source_is_video else plans["target_video"]
+    of_clips = of_clips if given.target_is_video else {}
+    for name in given.others:
+        if name not in (known := plans["single_frames"] | plans["both_video"]):
+            raise unknown_name("--recipe", name, known)
+        if (recipe := (plans["single_frames"] | of_clips).get(name)) is None:
+            side = "--source" if given.target_is_video else "--target"
+            raise UserError(
+                f"--recipe {name} trains on clips of both domains, and {side} has no frames that follow each other: "
+                f"choose another one, such as {STCL}, or give the frames of videos there, as image files"
+            )
+        training = {key: values[CONTROL]["training"][key] for key in ("steps", "batch", "crop")}
+        values["others"][name] = recipe | {"training": training, "steady": True, "control": CONTROL}
+    if of_clips.keys() & given.others:
+        if given.source_is_video:
+            values["source"] |= plans["source"]
+            values["source_optical_flow"] = values["optical_flow"] | {"size": values["size"]}
+        values["optical_flow"] = values["optical_flow"] | {"spans": plans["spans"]}
+
+
 def _data_sets(values: Values, given: Given) -> tuple[Values, Paths]:
     """Say how much of the data is kept; return the entries of `data_sets`, the target last, and of paths.yaml."""
     target, kept = given.target, values["footage"]
     if not isinstance(target, FootageConfig):
-        keys = ("clip_frames", "validation", "height", "labels_apart") if target.clip_frames else ("labels_apart",)
+        of_clips = ("clip_frames", "joined_frames", "validation", "height") if target.clip_frames else ()
         frames = target.frames or kept["clips"] * kept["clip_frames"]
-        kept = {key: kept[key] for key in keys if key in kept} | {"frames": frames}
+        kept = {key: kept[key] for key in (*of_clips, "labels_apart") if key in kept} | {"frames": frames}
     configs = [(SOURCE, given.source, values["source"])] if given.source else []
     data_sets, paths = {SOURCE: values["streets"]} if given.renders_source else {}, Paths()
     for name, config, planned in (*configs, (FOOTAGE if isinstance(target, FootageConfig) else TARGET, target, kept)):
@@ -267,6 +290,8 @@ def _sections(values: Values, given: Given, data_sets: Values) -> Values:
     recipes = {ADAPTED: {"network": name, **entries[ADAPTED]}}
     if CONTROL in entries:
         recipes = {CONTROL: {"network": name, **entries[CONTROL]}, ADAPTED: recipes[ADAPTED] | {"control": CONTROL}}
+    recipes |= {key: {"network": name, **recipe} for key, recipe in values["others"].items()}
+    of_source = values.get("source_optical_flow", {"estimator": "none"})
     wanted = [key for key, is_wanted in ((DISTILLED, given.distill), (MEMORY, given.memory)) if is_wanted]
     source = SOURCE if SOURCE in data_sets else NO_SOURCE
     pair: Values = {"source": source, "target": target, "label_space": space.name}
@@ -276,7 +301,7 @@ def _sections(values: Values, given: Given, data_sets: Values) -> Values:
         "seeds": [given.seed],
         "pairs": {PAIR: pair},
         "data_sets": data_sets,
-        "optical_flow": {each: {"estimator": "none"} for each in data_sets} | {target: values["optical_flow"]},
+        "optical_flow": dict.fromkeys(data_sets, of_source) | {target: values["optical_flow"]},
         "networks": {name: entries["network"]},
         "teachers": {TEACHER: entries["teacher"]},
         "pretraining": {} if given.recipe == "source" else {"training": {"steps": 0}},
@@ -285,20 +310,6 @@ def _sections(values: Values, given: Given, data_sets: Values) -> Values:
         "continued": {key: {"start": ADAPTED, "network": name, **entries[key]} for key in wanted},
         "label_spaces": {OWN: listed(space)} if space.name == OWN else {},
     }
-
-
-def _with_baselines(sections: Values, values: Values, given: Given) -> Values:
-    """Add the simpler methods, whose trainings are the sections `pretraining` and `adaptation`."""
-    others = read_plans()["baselines"]
-    trainings = [others["pretraining"]["training"], others["adaptation"]]
-    for training in trainings:
-        training["crop"] = [*fitted_size(values["size"], tuple(training["crop"]))]
-    if given.budget == "gpu":  # shorter trainings than its own would flatter the default recipe
-        for training in (*trainings, others["recipes"]["dinov2_stcl"]["training"]):
-            training |= {key: values[ADAPTED]["training"][key] for key in ("steps", "batch")}
-    if not given.oracle:
-        del others["recipes"]["oracle"]
-    return merged(sections, others)
 
 
 def _stated(config: BaseModel) -> Values:

@@ -20,8 +20,9 @@ recipes:
     street_model: street-dinov2
     adapted: {preset: tuned_mean_teacher}
     control: {preset: tuned_source}
+    footage: {joined_frames: 48}   # votes and labels travel within a clip
     teacher:
-      propagate: 0     # a neighboring frame would cost the encoder as much as a new one, and teach less
+      propagate: null  # as far as the optical flow carries them
       rules: {patch_weight: 1.0}   # where regions fail, the detail branch draws the outlines
       vote:
         candidates: [teacher, refined_teacher, recolored]
@@ -36,7 +37,7 @@ recipes:
     adapted: {preset: dinov2_head, method: {steps: 400, frames: 80}, training: {batch: 2}}
     teacher: {propagate: 0}
   model:               # a given model, or a new lite0, learns them with STCL's mixing
-    network: &lite0 {kind: deeplab, encoder: tf_efficientnet_lite0, pretrained: true, output_stride: 32, skips: [16, 8, 4], channels: 96}
+    network: {kind: deeplab, encoder: tf_efficientnet_lite0, pretrained: true, output_stride: 32, skips: [16, 8, 4], channels: 96}
     street_model: street-lite0
     adapted:
       preset: dinov2_stcl
@@ -98,24 +99,24 @@ gpu:                   # `--budget gpu`
   model:               # as many crops as in the longest training that was measured on a CPU
     adapted: {training: {steps: 1200, batch: 8}}
 
-# What a project without `--lean` compares the default with: simpler methods on the faster network lite0.
-baselines:
-  networks: {lite0: *lite0}
-  pretraining:
-    method: {name: supervised, domain: source}
-    training:
-      steps: 200
-      batch: 8
-      crop: [192, 256]   # for 4:3 frames; others get as many pixels
-      optimizer: {name: adamw, lr: 1.0e-3, head_multiplier: 4.0, frozen_stride: 4, weight_decay: 0.01, warmup: 20}
-  adaptation:
-    steps: 150
-    batch: 4
-    crop: [192, 256]
-    optimizer: {name: adamw, lr: 6.0e-4, head_multiplier: 4.0, frozen_stride: 4, weight_decay: 0.01, warmup: 20}
-  recipes:
-    source_only: {network: lite0, method: {name: supervised, domain: source}, training: {steps: 0}}
-    dinov2_stcl: {preset: dinov2_stcl, network: lite0, method: {guards: {start_share: 0.0}}, training: {steps: 300, optimizer: {lr: 1.0e-3}}}
-    adabn_half: {network: lite0, method: {name: adabn, batch_norm: {statistics: blend}}}
-    self_training: {network: lite0, method: {name: self_training, teacher: {decay: 0.97}}}
-    oracle: {network: lite0, method: {name: supervised, domain: target}}   # only if the target has labels
+# What `init` compares the default with: `stcl` unless it is `--lean`, and those that `--recipe` names. Each has the
+# network, the source model and the steps of the control, and is scored with the same temporal smoothing.
+others:
+  single_frames:
+    stcl: {method: {name: stcl}}
+    mic: {method: {name: mic}}
+    quadmix: {method: {name: quadmix}}
+    self_training: {method: {name: self_training}}
+    pixmatch: {method: {name: pixmatch}}
+    advent: {method: {name: advent}}
+    adabn: {method: {name: adabn}}
+    oracle:            # it reads the target's labels
+      method: {name: supervised, domain: target, class_balance: 0.25, dice_weight: 1.0, batch_norm: {statistics: source, student: fixed}}
+  target_video:        # these take the place of the above if the target is video
+    stcl: {temporal: fusion, method: {name: stcl, labels: {over_optical_flow: warped}}}
+  both_video:          # and these need a source of frames in order too
+    tps: {temporal: fusion, method: {name: tps}}
+    da_vsn: {temporal: fusion, method: {name: da_vsn}}
+    etc: {method: {name: etc}}
+  spans: [1, 2]        # of the target's optical flow, if one of them reads clips
+  source: {sequences: true, clip_frames: 3}   # short clips, so that a part of a large source still has many scenes

@@ -6,6 +6,8 @@ BUDGETS = ("laptop", "gpu")
 """The values of `--budget`."""
 CONTROL, ADAPTED, DISTILLED, MEMORY = "control", "adapted", "distilled", "memory"
 """The recipes of a new project. The last two are added by `--distill` and `--memory`."""
+STCL = "stcl"
+"""The method that `init` compares them with, unless it is `--lean`."""
 PAIR, TEACHER = "own", "dinov2"
 """Its pair and its teacher."""
 SOURCE, FOOTAGE, TARGET = "source", "footage", "target"

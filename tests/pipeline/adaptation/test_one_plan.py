@@ -111,11 +111,14 @@ def test_the_plans_are_equal(kind, classes, words, lean, monkeypatch):
     write_png(Path("few/3.png" if kind == "stills" else "few/a_3.png"), draw_lines(0, SHAPE)[1])
     assert main([*INIT, *words.split(), *["--lean"] * lean]) == 0
     project, result = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch, *words.split())
-    assert [whole(project, name) for name in result.recipes] == [whole(result, name) for name in result.recipes]
+    for name in result.recipes:
+        differing = {key for key, value in whole(project, name).items() if value != whole(result, name)[key]}
+        assert differing == (set() if lean or kind == "stills" else {"flow"})  # STCL also reads two frames back
     adapted, control = map(project.training_of, ("adapted", project.recipes["adapted"].control))
     assert control.steps == result.network_of("adapted").pretraining.training.steps + adapted.steps
     assert (control.batch, control.crop, control.seed_offset) == (adapted.batch, adapted.crop, 1000)
-    assert ([*project.recipes] == ["control", "adapted"]) == (len(project.networks) == 1) == lean
+    assert [*project.recipes] == [*result.recipes, *["stcl"] * (not lean)]
+    assert [*result.recipes] == ["control", "adapted"]
 
 
 @pytest.mark.parametrize("kind", ["stills", "video", "frames", "splits"])
@@ -205,18 +208,6 @@ def test_labels_that_join_the_images_later_are_scored_in_place():
     assert footage_of(target, find_files(target)) is None
 
 
-@pytest.mark.parametrize("classes", ["background wire", "road tree"])
-def test_a_gpu_trains_the_baselines_as_long_as_the_default(classes):
-    film("stills")
-    Path("sim/classes.txt").write_text(classes.replace(" ", "\n"))
-    write_png(Path("scored/3.png"), draw_lines(0, SHAPE)[1])
-    assert main([*INIT, "--target-labels", "scored", "--budget", "gpu"]) == 0
-    params = read_params(Path("mine/params.yaml"))
-    trainings = [*map(params.training_of, ("adapted", "dinov2_stcl", "self_training", "oracle"))]
-    assert {(each.steps, each.batch) for each in (*trainings, params.pretraining.training)} == {(4000, 8)}
-    assert params.training_of("source_only").steps == 0
-
-
 @pytest.mark.parametrize("budget", ["laptop", "gpu"])
 def test_a_gpu_with_the_budget_of_a_laptop_gets_a_warning(budget, monkeypatch, caplog, capsys):
     film("stills")
@@ -229,5 +220,5 @@ def test_a_gpu_with_the_budget_of_a_laptop_gets_a_warning(budget, monkeypatch, c
     monkeypatch.setattr(train, "choose_device", torch.device)
     for device, words in (("cpu", "--gpus=0"), ("cuda", "--on=slurm:partition=gpu")):
         main(["run", words])
-        train.pretrain(Workspace(), read_params(), "own", "lite0", 0, Runtime(device=device))
+        train.pretrain(Workspace(), read_params(), "own", "dinov2_small", 0, Runtime(device=device))
         assert caplog.text.count("was planned for a laptop") == 2 * (device == "cuda" and budget == "laptop")

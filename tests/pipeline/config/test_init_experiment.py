@@ -53,7 +53,7 @@ def test_from_folders_to_a_pair(here, capsys):
         write_png(here / f"real/{k}.png", np.where(IDS == 7, 0, 2 * IDS + 1).astype(np.uint8))
     (here / "real.txt").write_text("1,nothing\n3,road\n5,tree\n0,sky\n")
     (here / "classes.txt").write_text("0 void\n1 ground = road\n2 vegetation\n7 sky\nignored = nothing\n")
-    assert init("--target-labels", "real", "--target-classes", "real.txt") == 0
+    assert init("--target-labels", "real", "--target-classes", "real.txt", "--recipe", "oracle") == 0
     assert "'tree' counts as 'vegetation'" in capsys.readouterr().out
     place, params = Workspace(here / "mine"), read_params(here / "mine/params.yaml")
     assert "oracle" in params.recipes
@@ -81,7 +81,7 @@ def test_rendered_streets_join_the_source_only_if_they_are_named(here, capsys, n
     assert init(*words) == 0
     assert said in capsys.readouterr().out
     params = read_params(here / "mine/params.yaml")
-    assert params.recipe_names[:3] == ["control", "adapted", "source_only"]
+    assert params.recipe_names == ["control", "adapted", "stcl"]
     assert params.networks["dinov2_small"].start == ("street-dinov2" if words and "tree" in names else None)
     assert (params.teachers["dinov2"].towns > 0) == bool(words)
 
@@ -102,12 +102,12 @@ def test_a_target_without_labels(here, capsys):
     assert "the target has no labels, so the table will have no mIoU" in capsys.readouterr().out
     raw = parse((here / "mine/params.yaml").read_text())
     assert raw["label_spaces"]["own"]["ignored"] == [0]
-    assert "oracle" not in raw["recipes"]
     assert raw["data_sets"]["target"] == {
         "kind": "folder",
         "frames": 600,
         "score_all": True,
         "clip_frames": 4,
+        "joined_frames": 48,
         "validation": 0.08,
     }
 
@@ -121,7 +121,7 @@ def test_other_ids_make_another_training(here):
         file.write_text(written)
         params = read_params(file)
         prepare_pair(place, params, "own")
-        runs.append(Run.pretraining(DomainPair.open(place, "own", params), params, "lite0", 0))
+        runs.append(Run.pretraining(DomainPair.open(place, "own", params), params, "dinov2_small", 0))
     assert runs[0].facts() != runs[1].facts()
     assert runs[0].inputs() != runs[1].inputs()
 
@@ -226,7 +226,6 @@ def test_a_few_labels_are_trained_on_and_never_scored(here, is_video, few, is_sc
     assert init("--labels", few, *["--target-labels", "scored"] * is_scored) == 0
     place, params = Workspace(here / "mine"), read_params(here / "mine/params.yaml")
     assert [key for key, each in params.recipes.items() if each.train_labels or each.fine_tuning] == ["adapted"]
-    assert "oracle" not in params.recipes
     main = prepare_data_set(params.data_sets["target"], place.data("target"))
     found = (
         [int(clips.label(frame.label).max()) for clip in clips.split(split) for frame in clip.frames if frame.label]
