@@ -1,6 +1,5 @@
 """The result of an evaluation (metrics, tables and visualizations), and how it is saved."""
 
-import csv
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -12,6 +11,7 @@ import numpy as np
 
 from crossfade.core.files import atomic_folder, expanded, write_json, write_png
 from crossfade.core.outputs import check_folder
+from crossfade.core.tables import csv_table
 from crossfade.data import visualization
 from crossfade.data.label_space import IGNORE
 from crossfade.media.video.writer import BROWSER_CODEC, VideoWriter
@@ -217,8 +217,7 @@ def _save_strip(folder: Path, number: int, strip: Strip) -> dict[str, Any]:
 
 
 def _write_csv(path: Path, rows: Sequence[Sequence[Any]]) -> None:
-    with path.open("w", newline="", encoding="utf-8") as file:
-        csv.writer(file, lineterminator="\n").writerows(rows)
+    path.write_text(csv_table(rows), encoding="utf-8", newline="")
 
 
 def write_clip(path: Path, frames: Sequence[np.ndarray], rate: float) -> None:

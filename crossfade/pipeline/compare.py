@@ -7,6 +7,7 @@ from pathlib import Path
 from statistics import fmean
 
 from crossfade.core.files import atomic_path
+from crossfade.core.tables import csv_table
 from crossfade.evaluation.published import read_published
 from crossfade.evaluation.report import Comparison, print_table, read_results, write_report
 from crossfade.evaluation.report.comparison import BASELINE
@@ -63,9 +64,9 @@ def compare_pair(workspace: Workspace, params: Params, name: str) -> Path:
 def _write_plot(comparison: Comparison, file: Path) -> None:
     """Write each recipe's mean mIoU, or without labels its temporal consistency, for `dvc plots show`."""
     values = {r.name: r.value("miou" if comparison.scored else "temporal_consistency") for r in comparison.recipes}
-    rows = [f"{name},{100 * value.mean:.2f}" if value.seeds else f"{name}," for name, value in values.items()]
+    rows = [(name, f"{100 * value.mean:.2f}" if value.seeds else None) for name, value in values.items()]
     with atomic_path(file) as temporary:
-        temporary.write_text("\n".join(["recipe,percent", *rows, ""]), encoding="utf-8")
+        temporary.write_text(csv_table([("recipe", "percent"), *rows]), encoding="utf-8")
 
 
 def record_report(name: str, folder: Path) -> None:

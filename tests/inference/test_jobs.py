@@ -196,14 +196,38 @@ def test_a_recorded_setting_that_does_not_exist_matters_only_if_it_was_given(pre
     assert said in predict("clips --labels labels", status)
 
 
-def test_a_folder_of_another_video_or_program_is_refused_and_a_table_is_replaced(predict):
-    predict("clips/a.mp4 --masks masks --areas a.csv")
+def test_a_folder_of_another_video_or_program_is_refused(predict):
+    predict("clips/a.mp4 --masks masks")
     assert "another file, clips/a.mp4" in predict("clips/b.mp4 --masks masks", 2)
-    predict("clips/b.mp4 --areas a.csv")
-    assert len(rows()) == 6
     shutil.rmtree("masks")
     write_png(Path("masks/mine.png"), FRAMES[0])
     assert "not an empty folder" in predict("clips/a.mp4 --masks masks --renew", 2)
+
+
+def test_a_table_keeps_the_rows_of_inputs_that_are_gone(predict):
+    video("clips/c.mp4", FRAMES[:2])
+    predict("clips --areas a.csv")
+    before = rows()
+    Path("clips/a.mp4").unlink()
+    video("clips/d.mp4", FRAMES[:4])
+    predict("clips --areas a.csv")
+    assert (rows()[:-4], len(before)) == (before, 11)
+    assert "--every: choose a new file" in predict("clips --every 2 --areas a.csv", 2)
+    predict("clips --every 2 --areas a.csv --renew")
+    assert len(rows()) == 6
+    Path("a.csv").unlink()
+    Path("clips/b.mp4").unlink()
+    predict("clips --every 2 --areas a.csv")
+    assert len(rows()) == 3
+
+
+def test_a_table_that_was_edited_or_is_another_programs_stays(predict):
+    predict("clips --areas a.csv")
+    edited = Path("a.csv").read_text().replace("\n", ",checked\n")
+    for name, text in (("a.csv", edited), ("b.csv", "my notes\n")):
+        Path(name).write_text(text)
+        assert "has lines that predict has not written" in predict(f"clips --areas {name} --renew", 2)
+        assert Path(name).read_text() == text
 
 
 def test_the_preprocessing_and_the_weights_tell_models_apart(model):

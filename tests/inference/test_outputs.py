@@ -43,9 +43,9 @@ def photos(tmp_path, monkeypatch):
         write_png(Path("photos", f"{name}.png"), COLORS[ids] ^ noise)
 
 
-def predict(video="photos", model=MODEL, **outputs):
+def predict(video="photos", model=MODEL, renew=False, **outputs):
     paths = {name: Path(out) for name, out in outputs.items()}
-    return predict_video(Request(Path(video), model, device="cpu", **paths), progress=False)
+    return predict_video(Request(Path(video), model, device="cpu", renew=renew, **paths), progress=False)
 
 
 def test_masks_have_ids_and_colors_and_their_photos_names():
@@ -92,7 +92,7 @@ def test_rows_match_their_photos_in_pandas_and_stay_text_in_a_spreadsheet():
     assert sorted(Path(each).name for each in pd.read_csv("a.csv")["file"]) == sorted(names)
     assert Path("a.csv").read_bytes().startswith(b'"frame"')
     write_png(Path("named/Straße;=1+1.png"), COLORS[IDS])
-    predict("named", plain, areas="a.csv")
+    predict("named", plain, areas="a.csv", renew=True)
     assert Path("a.csv").read_bytes().startswith(codecs.BOM_UTF8)
     assert not re.search('(^|[;,])"?[=+@-]', Path("a.csv").read_text("utf-8"), re.MULTILINE)
 

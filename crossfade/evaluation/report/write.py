@@ -1,7 +1,6 @@
 """Write the report of a pair from the metrics and evaluations of its runs."""
 
 import csv
-import io
 import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -12,6 +11,7 @@ import numpy as np
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import atomic_folder, read_json, write_png
+from crossfade.core.tables import csv_table
 from crossfade.data import visualization
 from crossfade.data.label_space import LabelSpace
 from crossfade.evaluation.metrics.numbers import NUMBERS
@@ -65,15 +65,9 @@ def csv_text(comparison: Comparison) -> str:
     """
     header = ["pair", "recipe", "seed", *NUMBERS, "published_miou", "gap_closed", "optical_flow", "checkpoint"]
     header += [*(f"iou_{name}" for name in comparison.classes), "left_out", "control", "gain"]
-    file = io.StringIO()
-    writer = csv.DictWriter(file, header, restval="", lineterminator="\n")
-    writer.writeheader()
-    for recipe in comparison.recipes:
-        for seed in sorted(recipe.runs):
-            writer.writerow({"pair": comparison.pair, **_csv_row(comparison, recipe, seed)})
-    for recipe in comparison.left_out:
-        writer.writerow({"pair": comparison.pair, "recipe": recipe.name, "left_out": recipe.left_out})
-    return file.getvalue()
+    rows = [_csv_row(comparison, recipe, seed) for recipe in comparison.recipes for seed in sorted(recipe.runs)]
+    rows += [{"recipe": recipe.name, "left_out": recipe.left_out} for recipe in comparison.left_out]
+    return csv_table([header, *([comparison.pair, *map(row.get, header[1:])] for row in rows)])
 
 
 def _csv_row(comparison: Comparison, recipe: Recipe, seed: int) -> dict[str, object]:

@@ -1,6 +1,5 @@
 """Write a table with the share of each class in each frame."""
 
-import re
 import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -12,12 +11,10 @@ import numpy as np
 from crossfade.core.errors import UserError
 from crossfade.core.files import writing
 from crossfade.core.outputs import check_file
+from crossfade.core.tables import FORMULA, as_text
 from crossfade.inference.outputs.base import Output, Segmented, Video, Write, open_lines
 from crossfade.inference.outputs.masks import ids_by_name
 from crossfade.models.checkpoint_io import Model
-
-_FORMULA = re.compile(r"(?:^|(?<=[;\t\r\n]))(?=[=+\-@\t\r])")
-"""Where a spreadsheet would begin a formula; some take a semicolon for the end of a cell, whatever is quoted."""
 
 
 @final
@@ -40,8 +37,8 @@ class Areas(Output):
             shares = np.bincount(frame.labels.ravel(), minlength=self._outputs) / frame.labels.size
             seconds = "" if frame.seconds is None else f"{frame.seconds:.3f}"
             cells = (f"{shares[ids].sum():.6g}" for ids in self._classes.values())
-            file = f"./{frame.file}" if _FORMULA.match(frame.file) else frame.file  # which is still its path
-            lines.write(",".join([_as_text(frame.name), seconds, str(frame.labels.size), *cells, _as_text(file)]))
+            file = f"./{frame.file}" if FORMULA.match(frame.file) else frame.file  # which is still its path
+            lines.write(",".join([_quoted(frame.name), seconds, str(frame.labels.size), *cells, _quoted(file)]))
             lines.write("\r\n")
 
         yield write
@@ -69,7 +66,7 @@ class Areas(Output):
 
     def _head(self, has_ascii_rows: bool) -> str:
         """Return the first line. Excel reads UTF-8 only after a byte order mark, which other readers may stumble on."""
-        line = ",".join(map(_as_text, ["frame", "seconds", "pixels", *self._classes, "file"])) + "\r\n"
+        line = ",".join(map(_quoted, ["frame", "seconds", "pixels", *self._classes, "file"])) + "\r\n"
         return line if has_ascii_rows and line.isascii() else f"\ufeff{line}"
 
 
@@ -78,6 +75,6 @@ def _is_ascii(part: Path) -> bool:
         return all(row.isascii() for row in rows)
 
 
-def _as_text(name: str) -> str:
+def _quoted(name: str) -> str:
     """Quote a name, and keep a spreadsheet from taking it for a formula."""
-    return '"' + _FORMULA.sub("'", name).replace('"', '""') + '"'
+    return '"' + as_text(name).replace('"', '""') + '"'

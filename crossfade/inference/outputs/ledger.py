@@ -8,7 +8,7 @@ in. It is finished if all recorded files exist, so a kill at any moment leaves i
 import hashlib
 import json
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
@@ -80,11 +80,14 @@ class Ledger:
     def check(self, inputs: Sequence[Input], renew: bool) -> None:
         """Raise a UserError if the output is another program's, or has other results that are not to be renewed."""
         path, named = self.output.path, {each.name: each for each in inputs}
-        if not self.output.is_folder:  # a file is replaced, as by any command
+        is_folder, is_own, reason = self.output.is_folder, False, ""
+        if not is_folder and not path.exists():  # the user has deleted it, and with it the rows of other inputs
+            self._outdated += [file for file, record in self._records() if record.get("name") not in named]
             return
-        is_own, reason = False, ""
+        if not is_folder and not self._has_only_own_lines():
+            raise UserError(f"{path} has lines that predict has not written: choose a new file, or move that one away")
         for file, record in self._records():
-            if not any((path / name).exists() for name in record["files"]):  # the user has deleted them
+            if is_folder and not any((path / name).exists() for name in record["files"]):  # the user has deleted them
                 self._outdated += [file] if record["files"] else []
                 continue
             is_own = True
@@ -99,8 +102,8 @@ class Ledger:
             )
         if reason and not renew:
             raise UserError(
-                f"{path} was written with {reason}: choose a new folder, or add --renew, which replaces those results "
-                "but no file that you have edited"
+                f"{path} was written with {reason}: choose a new {self._kind}, or add --renew, which replaces those "
+                "results but no file that you have edited"
             )
 
     def has(self, source: Input) -> bool:
@@ -109,13 +112,15 @@ class Ledger:
         return record is not None and record.get("content") == source.content and self._is_whole(file, record)
 
     def finished(self) -> Iterator[Finished]:
-        """List the inputs whose results would stay beside new ones, which the rows of a table do not."""
-        for file, record in self._records() if self.output.is_folder else ():
+        """List the inputs whose results would stay beside new ones."""
+        for file, record in self._records() if self.output.is_folder or self.output.path.exists() else ():
             if "name" in record and self._is_whole(file, record):
                 yield Finished(record["name"], record["file"], record["content"], self._path(record))
 
     def clear(self) -> None:
         """Remove the results that `check` has found to be outdated."""
+        if self._outdated and not self.output.is_folder and self.output.path.exists():
+            self._summarize(self._others({*self._outdated}))  # first, since a line without a record counts as edited
         while self._outdated:
             self._drop(self._outdated.pop())
 
@@ -133,17 +138,30 @@ class Ledger:
             self._add(self._file(source.name), about | {"settings": self._settings}, aside / "files", aside / LINES)
 
     def summarize(self, inputs: Sequence[Input]) -> list[str]:
-        """Write the files about the finished `inputs`, and about all others that a folder holds; returns any notes."""
-        path, files = self.output.path, [self._file(each.name) for each in inputs if self.has(each)]
-        if not files:
+        """Write the files about the finished `inputs`, and all others that the output holds; returns any notes."""
+        if not (files := [self._file(each.name) for each in inputs if self.has(each)]):
             return []
         self.clear()
-        named = {self._file(each.name) for each in inputs}
-        for file, record in self._records(without=named):
-            if not self.output.is_folder:
-                self._drop(file)
-            elif self._is_whole(file, record):
-                files.append(file)
+        others = self._others({self._file(each.name) for each in inputs})
+        return self._summarize(files + others if self.output.is_folder else others + files)
+
+    @property
+    def _kind(self) -> str:
+        return "folder" if self.output.is_folder else "file"
+
+    def _others(self, without: Set[Path]) -> list[Path]:
+        """List the records of finished inputs, in the order of their names."""
+        whole = ((each.get("name", ""), file) for file, each in self._records(without) if self._is_whole(file, each))
+        return [file for _, file in sorted(whole)]
+
+    def _has_only_own_lines(self) -> bool:
+        """Tell whether the records can give back all that an output of one file has below its first line."""
+        lines = self.output.path.read_bytes().splitlines()
+        recorded = {line for file in self._home.glob(f"*{LINES}") for line in file.read_bytes().splitlines()}
+        return recorded.issuperset(lines[1:] if recorded else lines)
+
+    def _summarize(self, files: Sequence[Path]) -> list[str]:
+        path = self.output.path
         with temporary_folder(path) as aside:
             notes = self.output.summarize(aside, [file.with_suffix(LINES) for file in files])
             if self.output.is_folder:
@@ -180,7 +198,7 @@ class Ledger:
         ):
             raise UserError(
                 f"{self.output.path} has the results of another file, {short(other)}, where those of {source.path} "
-                "would go: choose a new folder, or give a folder that holds both as the input"
+                f"would go: choose a new {self._kind}, or give a folder that holds both as the input"
             )
 
     def _path(self, record: Record) -> Path | None:
@@ -221,7 +239,7 @@ class Ledger:
                 edited[name] = checksum
         write_json(file, {"files": edited}) if edited else file.unlink(missing_ok=True)
 
-    def _records(self, without: frozenset[Path] | set[Path] = frozenset()) -> Iterator[tuple[Path, Record]]:
+    def _records(self, without: Set[Path] = frozenset()) -> Iterator[tuple[Path, Record]]:
         """Read the records one by one, since each lists all files of an input."""
         for file in sorted({*self._home.glob("*.json")} - without):
             if (record := read_note(file)) is not None:
