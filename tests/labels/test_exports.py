@@ -69,6 +69,12 @@ LABELME = [
         "mask": base64.b64encode(png(np.ones((3, 3)))).decode(),
     },
 ]
+BITMASK = "data:image/png;base64," + base64.b64encode(png((SCENE == "car")[..., None] * [0, 0, 0, 255])).decode()
+VERTICES = [{"x": 10 * x, "y": 12.5 * y} for x, y in ROAD]
+NEWER_TOOLS = [
+    region("road", ROAD, value={"vertices": VERTICES, "closed": True, "vectorlabels": ["road"]}),
+    region("car", CAR, value={"imageDataURL": BITMASK, "bitmasklabels": ["car"]}),
+]
 EXPORTS = {
     "coco": {"annotations/instances_default.json": coco()},
     "coco in UTF-16": {"a.json": coco().encode("utf-16")},
@@ -101,6 +107,7 @@ EXPORTS = {
     },
     "cvat masks of ids": {"labelmap.txt": LABELMAP, "SegmentationClass/a.png": png(IDS)},
     "label studio": {"project-1.json": json.dumps([task()])},
+    "label studio, a vector and a bitmask": {"project-1.json": json.dumps([task({"result": NEWER_TOOLS})])},
     "label studio, minimal": {
         "project-1.json": json.dumps([{"id": 1, "annotation_id": 1, "image": "s3://b/a.jpg", "label": MINIMAL}])
     },
@@ -119,6 +126,24 @@ def named(export, size=SIZE, background=False, image=0):
     """The class name of each pixel; ignored ones have an empty name."""
     names = [entry.name for entry in export.class_list(background).classes]
     return np.array(names + [""] * (256 - len(names)))[export.draw(export.images[image], size, background)]
+
+
+def test_a_choice_in_json_min_does_not_finish_a_picture(tmp_path):
+    marks = {"a": {"label": MINIMAL}, "empty": {}, "blurry": {"quality": "too blurry"}}
+    common = {"annotation_id": 1, "annotator": "user@example.org", "created_at": "2026-01-01T00:00:00Z"}
+    rows = [{"id": name, "image": f"s3://b/{name}.jpg", **common, **own} for name, own in marks.items()]
+    export = read_annotations(written(tmp_path, {"project-1.json": json.dumps(rows)}))
+    assert [image.stem for image in export.images] == ["a", "empty"]
+
+
+def test_an_open_vector_is_a_line_and_a_damaged_bitmask_is_named(tmp_path):
+    stroke = region("car", CAR, value={"vertices": VERTICES[:2], "closed": False, "vectorlabels": ["car"]})
+    damaged = region("car", CAR, value={"imageDataURL": BITMASK[:42], "bitmasklabels": ["car"]})
+    tasks = [task({"result": [NEWER_TOOLS[0], each]}, image=f"{k}.jpg") for k, each in enumerate((stroke, damaged))]
+    export = read_annotations(written(tmp_path, {"project-1.json": json.dumps(tasks)}))
+    assert [each.name for each in export.images[0].rough] == ["car"]
+    with pytest.raises(UserError, match=r"1\.jpg .* is no PNG"):
+        named(export, image=1)
 
 
 @pytest.mark.parametrize("packing", ["folder", "zip", "zip in a folder"])

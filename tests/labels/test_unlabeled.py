@@ -157,6 +157,17 @@ def test_empty_pictures_are_background_if_they_are_finished(files, is_finished):
     assert "taken for finished: 1" in said()
 
 
+@pytest.mark.parametrize("tool", ["yolo", "coco"])
+@pytest.mark.parametrize("options", [{}, {"splits": {"train": 1.0}}])
+def test_the_untouched_tasks_of_label_studio_are_left_out_also_of_a_source(tool, options):
+    info = {"contributor": "Label Studio"}
+    export = json.loads(coco({"category_id": 7, "segmentation": [SKY]}, name="0.jpg", size=CLASSES.shape, info=info))
+    export["images"].append({**export["images"][0], "id": 6, "file_name": "1.jpg"})
+    as_yolo = in_yolo() | {"labels/1.txt": "", "notes.json": json.dumps({"info": info})}
+    files = as_yolo if tool == "yolo" else {"result.json": json.dumps(export)}
+    assert len(read(files, [*NAMES, "road"], **options)) == 1
+
+
 def test_an_export_may_show_no_object_but_not_only_boxes():
     assert not read({"data.yaml": "names: [sky, car]", "labels/0.txt": ""})[0].any()
     with pytest.raises(UserError, match="no polygons or masks"):

@@ -288,16 +288,17 @@ class Collector:
         predictions: Sequence[Prediction] = (),
         frame: tuple[str, int] | None = None,
         embedded: PictureFile | None = None,
-        is_finished: bool = False,
+        is_finished: bool | None = None,
     ) -> None:
         """Add the regions that `file` has for the image `name`; `original` is its name before the tool renamed it.
 
         An empty image is left out unless it `is_finished`, because tools also list those that nobody has worked on.
+        With None, it is finished if the whole export is known to be.
         `embedded` is the picture, if `file` itself holds it.
         """
         rough = tuple(region for region in regions if region.is_rough)
         regions = [region for region in regions if not region.is_rough]
-        if not regions and (rough or not (is_finished or self.tree.is_finished)):
+        if not regions and (rough or not (self.tree.is_finished if is_finished is None else is_finished)):
             self.left_out["images without a polygon or mask"] += 1
             return
         for region in regions:

@@ -48,10 +48,12 @@ def _read_file(content: dict[str, Any], file: str, found: Collector) -> None:
         if name in used or name not in groups:  # Roboflow lists the group of all categories as a category
             found.add_class(name, listed_for=found.tree.where(file))
     stated = [image["file_name"] for image in content["images"]]
-    originals = original_names(stated) if "Label Studio" in str(content.get("info")) else stated
+    from_label_studio = "Label Studio" in str(content.get("info"))  # it also lists the untouched tasks
+    originals = original_names(stated) if from_label_studio else stated
     for image, name, original in zip(content["images"], stated, originals, strict=True):
         size = stated_size(image.get("height"), image.get("width"))
-        found.add_image(name, size, regions.pop(image["id"], []) + rough[image["id"]], file, original)
+        own = regions.pop(image["id"], []) + rough[image["id"]]
+        found.add_image(name, size, own, file, original, is_finished=False if from_label_studio else None)
     if regions:
         raise ValueError(f"the image {next(iter(regions))!r} of an annotation is not in `images`")
 

@@ -1,8 +1,11 @@
 """Reads and writes Label Studio's JSON (https://labelstud.io/guide/export, https://labelstud.io/guide/predictions)."""
 
+import base64
+import io
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 from urllib.parse import parse_qs, quote, unquote, urlsplit
 from xml.etree import ElementTree
@@ -10,6 +13,7 @@ from xml.etree.ElementTree import Element, SubElement
 
 import numpy as np
 from numpy.typing import NDArray
+from PIL import Image
 
 from crossfade.core.errors import UserError
 from crossfade.labels.exports import brush
@@ -21,8 +25,10 @@ from crossfade.labels.exports.tree import PICTURES, Tree, understanding
 FORMAT = "Label Studio JSON"
 OVERLAPS = "a correction overrides a prediction, and otherwise the later region wins"
 _ORIGINS: Mapping[str, Origin] = {"prediction": "predicted", "prediction-changed": "edited", "manual": "drawn"}
-_CLASS_KEYS = ("brushlabels", "polygonlabels", "ellipselabels", "rectanglelabels", "keypointlabels", "labels")
+_TOOLS = ("brush", "bitmask", "polygon", "vector", "ellipse", "rectangle", "keypoint", "")
+_CLASS_KEYS = tuple(f"{tool}labels" for tool in _TOOLS)
 _TYPICAL_KEYS = b"completed_by|was_cancelled|annotator|from_name|original_width|brushlabels|polygonlabels"
+_OF_EVERY_ROW = ("id", "annotator", "created_at", "updated_at")
 _UPLOAD_PREFIX = re.compile(r"^[0-9a-f]{8}-")
 _CACHE_PREFIX = re.compile(r"^[0-9a-f]{8}__")
 _LAYER = re.compile(r"(^|/)task-\d+-annotation-\d+-by-[^/]*\.(png|npy)$")
@@ -99,6 +105,9 @@ def _from_minimal(rows: Sequence[dict[str, Any]]) -> Iterator[dict[str, Any]]:
         values = [value for own in row.values() if isinstance(own, list) for value in own if isinstance(value, dict)]
         task = tasks.setdefault(row["id"], {"id": row["id"], "data": row, "annotations": []})
         if row.get("annotation_id"):
+            texts = (each for key, each in row.items() if isinstance(each, str) and key not in _OF_EVERY_ROW)
+            # A choice for the whole picture is reduced to its text, and looks like any other field of the task.
+            values += [{"choices": [each]} for each in texts if each and not _picture_path(each)]
             task["annotations"].append({**row, "result": [{**value, "value": value} for value in values]})
     yield from tasks.values()
 
@@ -120,7 +129,7 @@ def _read_task(task: dict[str, Any], file: str, found: Collector) -> None:
             predictions.append(Prediction(stated, exact, found.tree.where(file)))
     name, original = _image_names(task)
     # A mere choice for the whole image may say "too blurry" as well as "no defect".
-    found.add_image(name, size, regions, file, original, predictions, is_finished=not chosen["result"])
+    found.add_image(name, size, regions, file, original, predictions, is_finished=not chosen["result"] or None)
 
 
 def _regions(results: Sequence[dict[str, Any]], left_out: Counter[str]) -> tuple[list[Region], Size | None]:
@@ -151,6 +160,10 @@ def _shape(value: dict[str, Any], size: Size | None) -> Shape | None:
     if "rle" in value:
         code = bytes(value["rle"])
         return lambda size: Patch(brush.decode(code, size))
+    if "imageDataURL" in value:
+        return partial(_bitmask, value["imageDataURL"])
+    if value.get("closed") and "vertices" in value and not any(each.get("isBezier") for each in value["vertices"]):
+        return polygon(_vertices(value), relative=True)
     if "points" in value:
         return polygon(np.asarray(value["points"], float) / 100, relative=True)
     if "radiusX" in value and size is not None:
@@ -160,8 +173,26 @@ def _shape(value: dict[str, Any], size: Size | None) -> Shape | None:
     return None
 
 
+def _bitmask(address: str, size: Size) -> Patch:
+    """Decode a PNG in a data URL, which is opaque where it is painted."""
+    try:
+        with Image.open(io.BytesIO(base64.b64decode(address.rpartition(",")[2])), formats=["PNG"]) as image:
+            if image.size != size[::-1]:
+                raise ValueError(f"a mask has {image.width}x{image.height} pixels, and its image {size[1]}x{size[0]}")
+            return Patch(np.asarray(image.convert("RGBA").getchannel("A")) > 127)
+    except (OSError, SyntaxError, Image.DecompressionBombError) as error:
+        raise ValueError("a bitmask is no PNG that can be decoded") from error
+
+
+def _vertices(value: dict[str, Any]) -> NDArray[np.float64]:
+    """Return the corners (N, 2) of a vector, as fractions of the image's width and height."""
+    return np.array([[each["x"], each["y"]] for each in value["vertices"]], float).reshape(-1, 2) / 100
+
+
 def _rough_shape(value: dict[str, Any], size: Size | None) -> Shape:
-    """Read a rectangle or a key point. What another tool has marked may be anywhere in the picture."""
+    """Read a rectangle, a key point or a line. What another tool has marked may be anywhere in the picture."""
+    if size is not None and "vertices" in value and not value.get("closed"):
+        return line(_vertices(value) * size[::-1])
     if size is None or "x" not in value:
         return polygon(box(0, 0, 1, 1), relative=True)
     x, width = (value.get(key, 0) * size[1] / 100 for key in ("x", "width"))
@@ -169,12 +200,17 @@ def _rough_shape(value: dict[str, Any], size: Size | None) -> Shape:
     return polygon(box(x, y, width, height, value.get("rotation", 0), pivot=0)) if height else line([x, y])
 
 
+def _picture_path(address: str) -> str | None:
+    """Return the path in a field of a task, if that is a picture's."""
+    parts = urlsplit(address)
+    path = parse_qs(parts.query).get("d", [unquote(parts.path)])[0]
+    return path if path.lower().endswith(PICTURES) else None
+
+
 def _image_names(task: dict[str, Any]) -> tuple[str, str]:
     """Return the path of a task's image in Label Studio, and the image's name before it was uploaded."""
     for address in (value for value in task["data"].values() if isinstance(value, str)):
-        parts = urlsplit(address)
-        path = parse_qs(parts.query).get("d", [unquote(parts.path)])[0]
-        if path.lower().endswith(PICTURES):
+        if path := _picture_path(address):
             uploaded = re.search(r"(^|/)upload/(\d+/)?([^/]+)$", path)
             return path, _UPLOAD_PREFIX.sub("", uploaded[3]) if uploaded else path
     raise ValueError(f"the data of task {task.get('id')} name no picture")

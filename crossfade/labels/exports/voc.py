@@ -41,6 +41,10 @@ def read_masks(tree: Tree) -> Annotations | None:
             present = [k for k in np.flatnonzero(np.bincount(ids.ravel())).tolist() if plain(names[k]) != BACKGROUND]
             regions = [Region(names[k], partial(pixels_of, ids_of, file, k)) for k in present]
             found.add_image(file.removeprefix(folder), (ids.shape[0], ids.shape[1]), regions, file)
+    found.warnings.append(
+        "this format has no unlabeled pixels and fills boxes, so all that is not painted is background: for strokes or "
+        'unfinished pictures, export as "CVAT for images 1.1"'
+    )
     return found.result() if any_mask else None
 
 

@@ -66,8 +66,9 @@ def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | No
                 found.add_class(name, listed_for=tree.where(export))
     stated = [_image_path(file) for file in files]
     from_label_studio = any(each.name == "notes.json" and "Label Studio" in each.text for each in beside)
-    # CVAT, whose exports list the pictures of each subset, also writes a file for each untouched one.
-    is_finished = not ("train.txt" in tree.names or tree.matching(".txt", _LISTED_PICTURE))
+    # Label Studio also writes a file for each untouched picture, and so does CVAT, whose exports list the pictures.
+    from_cvat = "train.txt" in tree.names or tree.matching(".txt", _LISTED_PICTURE)
+    is_finished = False if from_label_studio else None if from_cvat else True
     for file, name, original in zip(
         files, stated, original_names(stated) if from_label_studio else stated, strict=True
     ):
