@@ -37,11 +37,12 @@ def fine_tune(first: Run, share: float, train: Callable[[Run], Path], keep: bool
         return second.folder
     cached = replace(first, place=first.pair.workspace.without_labels(first.pair.name, first.name, first.seed))
     processes = make_accelerator(device)
+    if keep and first.is_done() and not cached.is_done() and processes.is_main_process:  # the first labels have come
+        with atomic_folder(cached.folder) as temporary:
+            shutil.copytree(first.folder, temporary, dirs_exist_ok=True)
+    processes.wait_for_everyone()
     if not (keep and cached.is_done()):
-        folder = train(first)
-        if processes.is_main_process:
-            with atomic_folder(cached.folder) as temporary:
-                shutil.copytree(folder, temporary, dirs_exist_ok=True)
+        train(cached)  # aside, so that only a finished model replaces the recipe's
     processes.wait_for_everyone()
     second = replace(second, start=(start := load_model(cached.folder, first.pair.label_space)))
     if first.teacher is not None and first.teacher.target is not None:

@@ -3,7 +3,7 @@
 The same description is recorded in run.json, in the model card and in MLflow.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
@@ -179,7 +179,7 @@ class Run:
     @property
     def output(self) -> Path:
         """Return the output in dvc.yaml that holds the model folder."""
-        return self.folder if self.place is None else self.place.parent
+        return replace(self, place=None).folder if self.stage != "candidates" else self.folder.parent
 
     @property
     def title(self) -> str:

@@ -44,6 +44,8 @@ _log = logging.getLogger(__name__)
 _EXTRA_BATCH_OFFSET = 1 << 40
 # Float16 needs scaled gradients. Other methods may call `backward` themselves, on a loss that is not scaled.
 _METHODS_IN_FP16 = ("supervised", "self_training", "stcl", "mean_teacher")
+# A loss that has grown so much since the first step, or above this if it was below 1, does not come back.
+_DIVERGED = 1000
 _Crops = Iterator[tuple[Clip | None, Windows | None]]
 
 
@@ -105,8 +107,8 @@ class Trainer:
             The step that training resumed from; 0 if it started from the beginning.
 
         Raises:
-            UserError: the device is not available, the domains lack what the method needs, the loss or a weight is not
-                finite, the disk is full, all checkpoints are damaged, or another process trains in that folder.
+            UserError: the device is not available, the domains lack what the method needs, the loss diverges, a weight
+                is not finite, the disk is full, all checkpoints are damaged, or another process trains in that folder.
         """
         with deterministic_algorithms(self.config.deterministic), error_context(self.runtime.title):
             if method.trains and self.config.steps:
@@ -175,6 +177,7 @@ class _Training:
         unfrozen = self.config.optimizer.model_copy(update={"frozen_stride": 0})  # not every network has stages
         self.optimizer = build_optimizer(method.network, self.config.optimizer if method.trains else unfrozen)
         self.frozen = FrozenWeights(method.network)  # after the optimizer, which freezes stages
+        self._first_loss: torch.Tensor | None = None
 
     def run(self) -> int:
         """Train until the last step, the method's end or a stop request; return the step resumed from (0 if new)."""
@@ -271,6 +274,8 @@ class _Training:
     def _report(self, done: int, update: _Update, progress: StepProgress) -> None:
         """Log losses, scalars and figures, each when it is due."""
         values = {}
+        if self._first_loss is None:
+            self._first_loss = update.loss.detach()
         if done % self.runtime.log_every == 0 or done == self.total:
             values = self._scalars(done, update) | self.runtime.monitor.numbers()
         progress.advance(done, values.get("loss/total"))
@@ -282,13 +287,15 @@ class _Training:
             self.tracker.figure(name, figure, done)
 
     def _scalars(self, done: int, update: _Update) -> dict[str, float]:
-        """Return all loss terms and scalars as floats; raises a UserError if the loss is not finite."""
+        """Return all loss terms and scalars as floats; raises a UserError if the training has diverged."""
         terms = {f"loss/{name}": float(term.detach()) for name, term in update.output.terms.items()}
         scalars = {f"train/{name}": float(value) for name, value in update.output.scalars.items()}
         total = float(update.loss.detach())
-        if not np.isfinite(total):
+        assert self._first_loss is not None
+        if not np.isfinite(total) or total > _DIVERGED * max(1.0, abs(float(self._first_loss))):
             listed = ", ".join(f"{name} {value:.3g}" for name, value in terms.items())
-            raise UserError(f"the loss is not finite at step {done} ({listed}): lower the learning rate")
+            how = "has diverged" if np.isfinite(total) else "is not finite"
+            raise UserError(f"the loss {how} at step {done} ({listed}): lower the learning rate")
         return terms | scalars | {"loss/total": total, "train/lr": update.learning_rate}
 
     def _save(self, done: int) -> None:

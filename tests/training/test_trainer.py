@@ -223,6 +223,20 @@ def test_a_loss_that_is_not_finite_stops_with_a_sentence(monkeypatch):
         trainer.fit(toy_training.toy_method(), toy_training.ToyPair())
 
 
+@pytest.mark.parametrize(("losses", "diverges"), [((2.0, 1e3, 3.5e14), True), ((5e4, 9e4, 4e4), False)])
+def test_a_loss_that_explodes_stops_the_training_and_a_large_one_does_not(losses, diverges, monkeypatch):
+    def given(self, step, *_, **__):
+        return StepOutput({"ce": 0 * next(self.network.parameters()).sum() + losses[step]})
+
+    monkeypatch.setattr(toy_training.ToyMethod, "step", given)
+    trainer = Trainer(TrainingConfig(steps=3, batch=2), Runtime(device="cpu"))
+    if diverges:
+        with pytest.raises(UserError, match=r"has diverged at step 3 .*lower the learning rate"):
+            trainer.fit(toy_training.toy_method(), toy_training.ToyPair())
+    else:
+        assert trainer.fit(toy_training.toy_method(), toy_training.ToyPair()) == 0
+
+
 def test_sampling_weights_of_a_method_determine_the_source_clips():
     trainer = Trainer(TrainingConfig(steps=3, batch=2), Runtime(device="cpu"))
     method = toy_training.toy_method()

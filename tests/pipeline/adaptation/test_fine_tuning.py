@@ -91,6 +91,22 @@ def test_a_round_repeats_the_fine_tuning_alone_and_gives_the_model_of_a_new_fold
     assert adapt("--labels", "none") == models[0]
 
 
+def test_a_stopped_fine_tuning_leaves_the_finished_model_in_its_place(monkeypatch):
+    paint("few", 3)
+    finished, fit = adapt("--labels", "few"), Trainer.fit
+
+    def stopped(trainer, *given, **named):
+        if trainer.runtime.title in ROUND:
+            raise KeyboardInterrupt
+        return fit(trainer, *given, **named)
+
+    monkeypatch.setattr(Trainer, "fit", stopped)
+    shutil.rmtree(Workspace("result").without_labels("own", "adapted", 0))
+    paint("few", 20)
+    assert main([*ADAPT, "--out", "result", "--labels", "few"]) != 0
+    assert module_hash(cf.load_model(part("result", "adapted")).network) == finished
+
+
 def test_the_report_and_the_next_pick_know_the_labeled_frames(monkeypatch):
     for k in (picked := (5, 30, 70)):
         paint("few", k)
