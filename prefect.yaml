@@ -12,7 +12,7 @@ deployments:
     entrypoint: flows/benchmark.py:benchmark
     description: The whole graph of dvc.yaml, independent stages in parallel.
     parameters: {targets: [], "on": threads}
-    concurrency_limit: {limit: 1, collision_strategy: ENQUEUE}   # two runs would work in the same folder
+    # No concurrency_limit: its lease is lost when the server restarts, which cancels the run. Runs lock the project.
     work_pool: {name: gpu}
   # One more for each type of GPU that your cluster has, for example:
   # - {<<: *graph, name: a100, parameters: {targets: [], "on": "slurm:partition=a100"}}

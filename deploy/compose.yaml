@@ -1,6 +1,7 @@
 # Servers for a team, and one worker, on one machine:
 #   SERVER=name-of-this-machine PASSWORD=… PROJECT=/path/of/the/project docker compose --file deploy/compose.yaml up --detach
-# MLflow is at port 5000, Prefect at 4200; neither asks for a password, so keep the ports inside your network.
+# MLflow is at port 5000, Prefect at 4200; neither asks for a password, so only this machine reaches them, unless
+# LISTEN is its address in a network that you trust.
 # The store is at 8333, and answers only signed requests.
 name: crossfade
 
@@ -65,7 +66,7 @@ services:
         export MLFLOW_SERVER_CORS_ALLOWED_ORIGINS="$$(echo "$$MLFLOW_SERVER_ALLOWED_HOSTS" | sed 's|[^,]*|http://&,https://&|g')";
         exec mlflow server --host 0.0.0.0 --port 5000 --artifacts-destination s3://mlflow
         --uvicorn-opts "--timeout-worker-healthcheck 60"
-    ports: ["5000:5000"]
+    ports: ["${LISTEN:-127.0.0.1}:5000:5000"]
 
   prefect:
     <<: *crossfade
@@ -74,7 +75,7 @@ services:
       PREFECT_API_DATABASE_CONNECTION_URL: postgresql+asyncpg://crossfade:${PASSWORD}@database/prefect
       PREFECT_UI_API_URL: /api   # where a browser asks: at the address of the page itself
     command: prefect server start --host 0.0.0.0
-    ports: ["4200:4200"]
+    ports: ["${LISTEN:-127.0.0.1}:4200:4200"]
     healthcheck:
       test: [CMD, python, -c, "import urllib.request as r; r.urlopen('http://127.0.0.1:4200/api/health')"]
       interval: 5s

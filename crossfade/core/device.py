@@ -16,6 +16,7 @@ from pathlib import Path
 import torch
 from torch import Tensor
 
+from crossfade.core.cores import available_cores
 from crossfade.core.errors import UserError, first_line
 
 NVIDIA_DRIVER = Path("/proc/driver/nvidia/version")
@@ -36,6 +37,7 @@ def choose_device(name: str | None = None) -> torch.device:
     Raises:
         UserError: torch cannot use the device or the assigned GPU. The message gives torch's reason.
     """
+    _heed_cpu_quota()
     name = name or os.environ.get("CROSSFADE_DEVICE") or _default_device()
     try:
         device = torch.device(name)
@@ -49,6 +51,13 @@ def choose_device(name: str | None = None) -> torch.device:
     if device.type in ("cuda", "mps") and not _is_job():  # a pipeline would repeat it in every stage
         _warn_once("crossfade is tested only on a simulated GPU: its speed, memory and accuracy here are unmeasured")
     return device
+
+
+@cache
+def _heed_cpu_quota() -> None:
+    """Start no more threads than a container's quota has cores. torch counts the host's, and would be throttled."""
+    if "OMP_NUM_THREADS" not in os.environ and torch.get_num_threads() > (cores := available_cores()):
+        torch.set_num_threads(cores)
 
 
 def _is_job() -> bool:

@@ -10,7 +10,6 @@ from urllib.parse import urlsplit
 
 import pytest
 import yaml
-from prefect.client.schemas.objects import ConcurrencyLimitConfig
 from prefect.settings import Settings
 from prefect.utilities.templating import apply_values
 
@@ -36,7 +35,13 @@ def test_the_deployment_passes_parameters_that_the_flow_has():
     for deployment, flow in zip(deployments, (benchmark, predict), strict=True):
         assert deployment["parameters"].keys() <= inspect.signature(flow.fn).parameters.keys()
         assert deployment["entrypoint"] == f"flows/{flow.name}.py:{flow.name}"
-    ConcurrencyLimitConfig(**deployments[0]["concurrency_limit"])
+        assert "concurrency_limit" not in deployment  # a restart of the server would cancel its runs
+
+
+def test_the_servers_without_a_password_listen_on_loopback_by_default():
+    services = yaml.safe_load(COMPOSE.read_text())["services"]
+    ports = [port for name, service in services.items() if name != "store" for port in service.get("ports", ())]
+    assert sorted(ports) == ["${LISTEN:-127.0.0.1}:4200:4200", "${LISTEN:-127.0.0.1}:5000:5000"]
 
 
 def test_jobs_of_the_kubernetes_pool_are_valid():

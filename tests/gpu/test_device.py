@@ -124,6 +124,18 @@ def test_what_a_device_cannot_do_becomes_advice(error, advice):
     assert advice in message_for(error)
 
 
+@pytest.mark.parametrize(("stated", "expected"), [(None, [8]), ("192", [])])
+def test_torch_gets_the_threads_of_the_cpu_quota_unless_the_user_states_them(monkeypatch, stated, expected):
+    chosen = []
+    monkeypatch.setenv("OMP_NUM_THREADS", stated) if stated else monkeypatch.delenv("OMP_NUM_THREADS", raising=False)
+    monkeypatch.setattr(torch, "get_num_threads", lambda: 192)
+    monkeypatch.setattr(torch, "set_num_threads", chosen.append)
+    monkeypatch.setattr(device, "available_cores", lambda: 8)
+    device._heed_cpu_quota.cache_clear()
+    choose_device("cpu")
+    assert chosen == expected
+
+
 @pytest.mark.parametrize(("threads", "ending"), [(1, "(1 thread)"), (2, "(2 threads)")])
 def test_the_name_of_a_cpu_counts_its_threads(monkeypatch, threads, ending):
     monkeypatch.setattr(torch, "get_num_threads", lambda: threads)

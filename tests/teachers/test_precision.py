@@ -54,7 +54,15 @@ def test_only_instructions_that_the_cpu_has_are_used(monkeypatch):
     assert Precision.fastest(torch.device("cpu")).int8
     assert not Precision.fastest(torch.device("cpu")).bf16
     monkeypatch.setattr(torch.cuda, "device", nullcontext)
-    for gpu, name in {(6, 1): "fp32", (7, 0): "fp16", (7, 5): "fp16", (8, 0): "bf16"}.items():
+    for title, gpu, name in (
+        ("NVIDIA GeForce GTX 1080", (6, 1), "fp32"),
+        ("Tesla V100-SXM2-16GB", (7, 0), "fp16"),
+        ("Tesla T4", (7, 5), "fp16"),
+        ("NVIDIA GeForce GTX 1660 Ti", (7, 5), "fp32"),
+        ("NVIDIA T400 4GB", (7, 5), "fp32"),
+        ("NVIDIA A100-SXM4-40GB", (8, 0), "bf16"),
+    ):
+        monkeypatch.setattr(torch.cuda, "get_device_name", lambda title=title: title)
         monkeypatch.setattr(torch.cuda, "get_device_capability", lambda gpu=gpu: gpu)
         monkeypatch.setattr(torch.cuda, "is_bf16_supported", lambda including_emulation, gpu=gpu: gpu >= (8, 0))
         assert str(Precision.fastest(torch.device("cuda"))) == name

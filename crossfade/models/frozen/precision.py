@@ -8,6 +8,7 @@ The first block is not quantized: in DINOv2 and SigLIP, it would cause more erro
 """
 
 import copy
+import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any, Self, final
@@ -29,6 +30,8 @@ ZERO_POINT = 128
 """The unsigned integer that stands for 0."""
 FIRST_TENSOR_CORES = 7, 0
 """The compute capability from which on a CUDA GPU is faster in float16."""
+WITHOUT_TENSOR_CORES = re.compile(r"\b(GTX 16\d\d|MX[45]50|T(400|500|550|600|1000|1200|2000))\b")
+"""The names of the GPUs that have that capability and no tensor cores; some of them give NaN in float16."""
 
 
 @dataclass(frozen=True)
@@ -60,7 +63,8 @@ class Precision:
             with torch.cuda.device(device):
                 if torch.cuda.is_bf16_supported(including_emulation=False):
                     return cls(bf16=True)
-                return cls(fp16=torch.cuda.get_device_capability() >= FIRST_TENSOR_CORES)
+                is_recent = torch.cuda.get_device_capability() >= FIRST_TENSOR_CORES
+                return cls(fp16=is_recent and not WITHOUT_TENSOR_CORES.search(torch.cuda.get_device_name()))
         has = torch.cpu.get_capabilities() if device.type == "cpu" else {}
         bf16 = bool(has.get("avx512_bf16")) and torch.backends.cpu.get_cpu_capability() != "AVX2"  # as the user asks
         if has.get("avx2") and torch.backends.mkldnn.is_available():
