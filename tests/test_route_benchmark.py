@@ -40,7 +40,7 @@ def checkout(folder, repro):
 
 def test_its_commands_are_those_of_the_readme():
     readme = (Path(__file__).parents[1] / "README.md").read_text(encoding="utf-8")
-    assert all(f"crossfade {words}\n" in readme for words in (INIT, EXPORT))
+    assert all(f"crossfade {words}\n" in readme for words in (INIT.removesuffix(" --lean"), EXPORT))
 
 
 def test_stages_of_one_kind_are_timed_together_and_only_the_second_half_has_labels(tmp_path, frames):

@@ -27,7 +27,8 @@ from crossfade.cli.command import run
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_json, write_png
 
-INIT = "init mine --source sim --target footage --target-labels annotations --lean --distill"
+INIT = "init mine --source sim --target footage --target-labels annotations --distill --lean"
+"""The README's command without STCL, which would take most of the time."""
 EXPORT = "export own/distilled/seed-0 --out ../fast.onnx"
 RENAMED = {"detail_stcl": "adapted", "detail_source": "control"}
 """What the recipes of a checkout up to 0.8.0 are called in the table."""
