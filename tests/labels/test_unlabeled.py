@@ -168,6 +168,12 @@ def test_the_untouched_tasks_of_label_studio_are_left_out_also_of_a_source(tool,
     assert len(read(files, [*NAMES, "road"], **options)) == 1
 
 
+def test_the_masks_of_cvat_name_the_export_that_can_hold_strokes():
+    labelmap = "background:0,0,0::\nsky:0,0,255::\ncar:255,0,0::\n"
+    written(Path("d"), {"labelmap.txt": labelmap, "SegmentationClass/0.png": png(CLASSES)})
+    assert 'export as "CVAT for images' in said()
+
+
 def test_an_export_may_show_no_object_but_not_only_boxes():
     assert not read({"data.yaml": "names: [sky, car]", "labels/0.txt": ""})[0].any()
     with pytest.raises(UserError, match="no polygons or masks"):

@@ -18,6 +18,7 @@ from crossfade.labels.classes.id_table import IdTable
 from crossfade.labels.exports import Annotations, read_annotations
 from crossfade.labels.exports.annotations import ROBOFLOW_ENDING
 from crossfade.labels.exports.tree import PictureFile, without_suffix
+from crossfade.labels.exports.voc import ALL_IS_LABELED, is_mask
 from crossfade.labels.files.paths import Picture, describe
 from crossfade.labels.matches import Label, Matches, annotation_title, counted, short
 
@@ -54,7 +55,8 @@ def match_at(
         drawn_on = {} if is_own_folder else pictures_of_images(place, pictures, look_beside=not frames.photos)
         labels = {picture: Label(place / picture.path) for picture in pictures}
         found = _match(place, labels, named, problem, drawn_on, frames)
-        return Matches(with_own_lists(found.labels, place), found.notes)
+        warnings = [f"warning: {ALL_IS_LABELED}" for each in [*found.labels.values()][:1] if is_mask(each.path)]
+        return Matches(with_own_lists(found.labels, place), [*found.notes, *warnings])
     except UserError as error:
         if required:
             raise

@@ -7,6 +7,7 @@
 import io
 from collections.abc import Callable, Mapping
 from functools import lru_cache, partial
+from pathlib import Path
 
 import numpy as np
 from numpy.typing import NDArray
@@ -21,6 +22,16 @@ from crossfade.labels.exports.shapes import Patch, Region, Size
 from crossfade.labels.exports.tree import Tree, understanding
 
 FORMAT = "CVAT segmentation masks"
+ALL_IS_LABELED = (
+    "CVAT's segmentation masks fill boxes, and call all that is not painted background: for strokes or unfinished "
+    'pictures, export as "CVAT for images 1.1"'
+)
+
+
+def is_mask(file: Path) -> bool:
+    """Tell whether a label image is a mask of an unpacked export, which can also be read as it is."""
+    folders = (each for each in file.absolute().parents if each.name == "SegmentationClass")
+    return any(each.with_name("labelmap.txt").is_file() for each in folders)
 
 
 def read_masks(tree: Tree) -> Annotations | None:
@@ -41,10 +52,7 @@ def read_masks(tree: Tree) -> Annotations | None:
             present = [k for k in np.flatnonzero(np.bincount(ids.ravel())).tolist() if plain(names[k]) != BACKGROUND]
             regions = [Region(names[k], partial(pixels_of, ids_of, file, k)) for k in present]
             found.add_image(file.removeprefix(folder), (ids.shape[0], ids.shape[1]), regions, file)
-    found.warnings.append(
-        "this format has no unlabeled pixels and fills boxes, so all that is not painted is background: for strokes or "
-        'unfinished pictures, export as "CVAT for images 1.1"'
-    )
+    found.warnings.append(ALL_IS_LABELED)
     return found.result() if any_mask else None
 
 
