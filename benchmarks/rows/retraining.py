@@ -3,7 +3,6 @@
 import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -86,10 +85,7 @@ def edited(result: Path, changes: Mapping[str, Any]) -> Iterator[Project]:
 def train_edited(result: Path, out: Path, recipe: str, changes: Mapping[str, Any]) -> None:
     """Write to `out` the model that a recipe gives with some changes; only the stages that these concern run."""
     with edited(result, changes) as project:
-        if project.params.recipe(recipe).temporal is None:
-            model = train_recipe(project.place, project.params, PAIR, recipe, project.seed, project.runtime)
-        else:
-            model = _train_on(project, recipe, _as_clips(project.pair.source))
+        model = train_recipe(project.place, project.params, PAIR, recipe, project.seed, project.runtime)
         shutil.copytree(model, out, dirs_exist_ok=True)
 
 
@@ -109,9 +105,3 @@ def _train_on(project: Project, recipe: str, source: Domain) -> Path:
     method, domains = method_and_domains(run, trainer := Trainer(run.training, project.runtime))
     pixels = tuple(count_classes(source.manifest, source.splits, source.label_space).tolist())
     return train(run, trainer, method, Domains(source, domains.target, pixels))
-
-
-def _as_clips(stills: Domain) -> Domain:
-    """Repeat each picture, as a clip in which nothing moves: `adapt` keeps no video of its source."""
-    videos = tuple(replace(video, frames=2 * video.frames) for video in stills.videos)
-    return replace(stills, manifest=replace(stills.manifest, videos=videos), optical_flow=None, shards=None)
