@@ -92,9 +92,10 @@ def _evaluate_on_frames(options: argparse.Namespace, names: Sequence[str]) -> "t
     from crossfade.core.device import choose_device
     from crossfade.evaluation.labeled_frames import find_labeled_frames
     from crossfade.pipeline.evaluate import score_labeled
+    from crossfade.pipeline.learned_frames import without_learned
 
     models = read_models(options, *names)
-    found = find_labeled_frames(options.frames, options.labels, options.table, models)
+    found = without_learned(find_labeled_frames(options.frames, options.labels, options.table, models), models)
     for name, model in zip(names, models, strict=True):
         if model.remembers_on(choose_device(options.device)):
             print(f"{name} is evaluated with its memory, as it predicts; --no-memory turns that off")

@@ -1,8 +1,10 @@
 """Checks of a data set before it is used; each raises an error for the first problem it finds."""
 
-from collections.abc import Mapping
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
@@ -44,21 +46,33 @@ def check_hashes(manifest: Manifest) -> None:
 
 
 def check_videos(manifest: Manifest, splits: tuple[str, ...]) -> None:
-    """Raise a UserError if a video is empty, its times do not increase, or a frame is damaged or of another size."""
-    for video in manifest.split(*splits):
+    """Read all frames of some splits, for the errors of `read_frames`."""
+    deque(read_frames(manifest, manifest.split(*splits), np.ndim), maxlen=0)
+
+
+def read_frames(manifest: Manifest, videos: Sequence[Video], measure: Callable[[np.ndarray], Any]) -> Iterator[Any]:
+    """Yield a thread-safe function of each frame of some videos.
+
+    Raises:
+        UserError: a video is empty, its times do not increase, or a frame is damaged or of another size.
+    """
+    for video in videos:
         if not video.frames:
             raise UserError(
                 f"video {video.split}/{video.name} of data set '{manifest.data_set}' has no frames: remove the video"
             )
         check_times(manifest, video)
-    frames = [(video, frame) for video in manifest.split(*splits) for frame in video.frames]
-    sizes = scan(lambda ref: manifest.image(ref).shape[:2], [frame.image for _, frame in frames])
-    for (video, frame), size in zip(frames, sizes, strict=True):
-        if size != tuple(video.size):
+
+    def read(place: tuple[Video, str]) -> Any:
+        video, ref = place
+        if (size := (image := manifest.image(ref)).shape[:2]) != tuple(video.size):
             raise UserError(
-                f"{manifest.root / split_ref(frame.image)[0]} ({frame.image}) is {size[1]}x{size[0]}, but frames "
+                f"{manifest.root / split_ref(ref)[0]} ({ref}) is {size[1]}x{size[0]}, but frames "
                 f"of video {video.split}/{video.name} are {video.size[1]}x{video.size[0]}: resize them to one size"
             )
+        return measure(image)
+
+    return scan(read, ((video, frame.image) for video in videos for frame in video.frames))
 
 
 def check_times(manifest: Manifest, video: Video) -> None:

@@ -84,8 +84,11 @@ class Domain:
         """Open a video's optical flow archive, if there is one; UserError if it is damaged or of another video."""
         if self.optical_flow is None:
             return None
-        archive = OpticalFlowArchive(optical_flow_file(self.optical_flow, video))
-        check_fits(archive, video)
+        whole, first = video.part_of or (video, 0)
+        archive = OpticalFlowArchive(optical_flow_file(self.optical_flow, whole))
+        check_fits(archive, whole)
+        if video.part_of:
+            archive.keep(first, len(video.frames))
         return archive
 
     def image(self, video: Video, k: int) -> np.ndarray:

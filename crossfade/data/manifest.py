@@ -12,9 +12,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from functools import partial
-from itertools import islice
+from itertools import groupby, islice
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import cv2
 import numpy as np
@@ -37,6 +37,20 @@ class Frame:
     time: float
 
 
+class Origin(NamedTuple):
+    """Where a clip of the user's is from.
+
+    Attributes:
+        recording: identifies its video or its sequence of frames by their content; empty for a photo.
+        start: the seconds to add to the times of its frames for their times in that recording.
+        title: the name of the user's file, if the frames are copies.
+    """
+
+    recording: str
+    start: float = 0.0
+    title: str = ""
+
+
 @dataclass(frozen=True)
 class Video:
     """Consecutive frames of one camera, in order of time, of `size` (H, W).
@@ -46,6 +60,8 @@ class Video:
         truth: file reference of an archive with the exact optical flow, where it is known.
         content: hash of its frames, so that optical flow of other frames is detected; None until the manifest is saved.
         batch: the number of the batch of footage that it was added with.
+        origin: where it is from, if other clips may be from there too.
+        part_of: the stored video that it was cut from, and the position of its first frame there.
     """
 
     name: str
@@ -55,6 +71,13 @@ class Video:
     truth: str | None = None
     content: str | None = field(default=None, compare=False)
     batch: int = field(default=0, repr=False)
+    origin: Origin | None = field(default=None, repr=False, compare=False)
+    part_of: tuple["Video", int] | None = field(default=None, repr=False, compare=False)
+
+    def moment(self, k: int) -> tuple[str, float] | None:
+        """Return the recording of a frame and its seconds in that, if they are known."""
+        origin = self.origin
+        return (origin.recording, origin.start + self.frames[k].time) if origin and origin.recording else None
 
     @property
     def recording(self) -> tuple[int, str]:
@@ -160,6 +183,21 @@ class Manifest:
         videos = tuple(replace(video, frames=tuple(map(kept, video.frames))) for video in self.videos)
         return replace(self, videos=videos)
 
+    def without(self, frames: Mapping[str, Collection[int]]) -> "Manifest":
+        """Return a copy in which videos are cut into parts around some frames, given as {"split/video": positions}."""
+
+        def parts(video: Video) -> Iterator[Video]:
+            if not (left_out := {*frames.get(f"{video.split}/{video.name}", ())}):
+                yield video
+                return
+            for is_left_out, run in groupby(range(len(video.frames)), left_out.__contains__):
+                if not is_left_out:
+                    first, *others = run
+                    kept = video.frames[first : first + 1 + len(others)]
+                    yield replace(video, name=f"{video.name}+{first}+{len(kept)}", frames=kept, part_of=(video, first))
+
+        return replace(self, videos=tuple(part for video in self.videos for part in parts(video)))
+
     def save(self, folder: Path) -> "Manifest":
         """Write manifest.parquet and files.parquet (file sizes and hashes) to `folder`, and return the result."""
         inside, root = self.root.resolve() == folder.resolve(), noted_root(folder)
@@ -174,6 +212,8 @@ class Manifest:
         }
         if any(video.batch for video in self.videos):
             about["batches"] = [video.batch for video in self.videos]
+        if any(video.origin for video in self.videos):
+            about["origins"] = [video.origin for video in self.videos]
         if root is None and (self.bases or not inside) and (project := project_of(folder)):
             about["project"] = str(project)
         every = [(video, frame) for video in self.videos for frame in video.frames]
@@ -213,6 +253,8 @@ class Manifest:
                 Video(name, split, (height, width), tuple(islice(frames, count)), resolve(truth), content, batch)
                 for (name, split, height, width, truth, count), content, batch in rows
             )
+            if origins := about.get("origins"):
+                videos = tuple(replace(v, origin=o and Origin(*o)) for v, o in zip(videos, origins, strict=True))
             root = folder if about["root"] == "." else present(about["root"])
             reading, files = Reading(**about["reading"]), FileTable(folder, about["content"], resolve)
             ego_mask = resolve(about["ego_mask"])

@@ -25,7 +25,7 @@ from crossfade.core.progress import ProgressBar
 FRAMES, FILES = "manifest.parquet", "files.parquet"
 KEY, CHECKSUM = b"crossfade", b"checksum"
 """Keys of the metadata in the schema: the description, and a SHA-256 of the description and all values."""
-NOT_CONTENT = ("root", "bases", "project", "videos_content")
+NOT_CONTENT = ("root", "bases", "project", "videos_content", "origins")
 """Keys of the description that do not change the hash of the content: where the data are, and further hashes."""
 MIN_FILE_AGE_SECONDS = 2.0
 """Seconds a file must be unchanged before its hash is cached: a second change within one clock tick would go

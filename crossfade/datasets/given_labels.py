@@ -15,6 +15,7 @@ from crossfade.data.spelling import plain
 from crossfade.datasets.footage.config import EarlierLabels, FootageLabels
 from crossfade.datasets.footage.labels import match_footage
 from crossfade.labels.classes.id_table import is_file_table, table_for
+from crossfade.labels.files.versions import NoClassListError
 from crossfade.labels.matches import short
 from crossfade.media.folders import real_path
 from crossfade.media.video.identity import content_id
@@ -164,12 +165,13 @@ class GivenLabels:
     ) -> tuple[Self, str | None, FootageLabels | None]:
         """Return what to record, the source's label mapping, and the labels of footage with these `batches`.
 
-        Earlier labels that cannot be used are left out with a warning. They stay in the record, as they may come back.
+        Raises:
+            UserError: some labels cannot be used, also earlier ones.
         """
         source = [replace(each, place=real_path(each.place)).in_classes(space) for each in self.source]
         marks = [(str(real_path(path)), content_id(path)) for path in footage if self.labels]
         newest = [v for v in range(len(footage)) if not batches or batches[v] == max(batches)]
-        sets, parts = [*self.labels], []
+        sets, parts = [*self.labels], dict[int, tuple[EarlierLabels, set[tuple[int, int]]]]()
         for k, each in enumerate(self.labels):
             known = {*each.videos}
             own = [v for v, both in enumerate(marks) if (known.intersection(both) if known else v not in newest)]
@@ -179,22 +181,31 @@ class GivenLabels:
                         raise UserError("their footage is not among the inputs: put it back")
                     kept, table = each.in_classes(space)
                     likely = newest if each.is_named and not (known and own) else own
-                    videos, labeled = _matched(FootageLabels(folder=each.place, table=table), footage, likely)
+                    try:
+                        videos, labeled = _matched(FootageLabels(folder=each.place, table=table), footage, likely)
+                    except NoClassListError:
+                        table = json.dumps(kept.ids)
+                        videos, labeled = _matched(FootageLabels(folder=each.place, table=table), footage, likely)
             except UserError as error:
                 if each.is_named:
                     raise
-                _log.warning("the earlier labels in %s are left out (%s)", short(each.place), error)
-                continue
+                raise UserError(
+                    f"the earlier labels in {short(each.place)} cannot be used ({error}); to go on without them, give "
+                    f"--labels {NONE}, and behind it those that stay"
+                ) from error
             frames = [index for _, index in labeled]
             if lost := (Counter(each.frames) - Counter(frames)).total():
                 advice = "to keep them, give each round of labels a name of its own"
                 _log.warning("%s no longer labels %d of its earlier frames: %s", short(each.place), lost, advice)
             sets[k] = replace(kept, videos=[mark for v in dict(labeled) for mark in marks[v]], frames=frames)
-            parts.append(EarlierLabels(folder=each.place, table=table, videos=videos))
+            # Labels that later ones replace altogether go, so that a copy in another place changes nothing.
+            parts = {j: part for j, part in parts.items() if not part[1] <= {*labeled}}
+            parts[k] = EarlierLabels(folder=each.place, table=table, videos=videos), {*labeled}
             if not each.is_named:
                 print(f"the earlier labels in {short(each.place)} stay in use; --labels {NONE} drops them", flush=True)
-        record = replace(self, source=[each for each, _ in source], labels=sets)
-        return record, source[0][1] if source else None, FootageLabels.of(parts) if parts else None
+        record = replace(self, source=[each for each, _ in source], labels=[sets[k] for k in parts])
+        used = FootageLabels.of([part for part, _ in parts.values()]) if parts else None
+        return record, source[0][1] if source else None, used
 
 
 def _matched(

@@ -27,7 +27,7 @@ from crossfade.labels.overview import (
     mapping_lines,
     read_examples,
 )
-from crossfade.media.folders import existing_folder
+from crossfade.media.folders import existing_folder, named_path
 from crossfade.media.images import image_size, read_image
 
 SAMPLED_LABELS, SAMPLED_SIZES = 24, 100
@@ -74,12 +74,12 @@ class Side:
         root = existing_folder(self.root, "--source and --target")
         keys = keys_for(self.more_roots) | ({"score_all": True} if self.score_all else {})
         if self.labels is not None:
-            keys["labels"] = self.labels and os.path.relpath(self.labels.resolve(), root)
+            keys["labels"] = self.labels and os.path.relpath(named_path(self.labels), root)
         if self.train_labels is not None:
-            keys["train_labels"] = os.path.relpath(self.train_labels.resolve(), root)
+            keys["train_labels"] = os.path.relpath(named_path(self.train_labels), root)
         if self.table is not None:
             is_file = Path(self.table).suffix.lower() in CLASS_LIST_SUFFIXES
-            keys["table"] = os.path.relpath(Path(self.table).resolve(), root) if is_file else self.table
+            keys["table"] = os.path.relpath(named_path(Path(self.table)), root) if is_file else self.table
         return keys
 
 

@@ -81,10 +81,11 @@ def guess_table(
     `counts` are the `predictions_by_id` of each model.
 
     Raises:
-        UserError: there is no such mapping.
+        UserError: there is no such mapping, or two that differ in a rarer id.
     """
     spaces = shared_spaces(models)
     shares: dict[str, float] = {}
+    meanings: dict[str, tuple[LabelSpace, np.ndarray]] = {}
     present = np.flatnonzero(np.sum([example.counts for example in examples], 0)).astype(np.uint8)
     first = [OWN] if models[0].label_space not in label_space_names() else [models[0].label_space]
     built_in = sorted({name for title in label_space_names() for name in load_label_space(title).tables})
@@ -97,6 +98,7 @@ def guess_table(
             found = agreement(seen, model, space, labels, reader)
             if found.share >= MIN_PIXEL_ACCURACY and not found.unconfirmed and not found.contradictions:
                 shares[name] = max(found.share, shares.get(name, 0.0))
+                meanings[name] = space, space.map(present, labels, name)
     if not shares:
         predicted = looks(counts[0], models[0], reader) or "no labeled pixel"
         raise UserError(
@@ -104,7 +106,14 @@ def guess_table(
         )
     best = max(shares.values())
     # Equivalent mappings score slightly differently, so the first one near the best is chosen.
-    return next(name for name, share in shares.items() if share >= best - 0.01)
+    chosen, *others = (name for name, share in shares.items() if share >= best - 0.01)
+    space, ids = meanings[chosen]
+    for name in (each for each in others if meanings[each][0] is space):
+        for k in np.flatnonzero((meanings[name][1] != ids) & (meanings[name][1] != IGNORE) & (ids != IGNORE)):
+            raise UserError(
+                f"the label mappings {chosen} and {name} both fit, and differ in the id {present[k]}: {MAPPING_ADVICE}"
+            )
+    return chosen
 
 
 def _can_read(space: LabelSpace, labels: str, ids: np.ndarray) -> bool:

@@ -1,31 +1,25 @@
 """Turns the user's labeled frames into a domain on which models can be evaluated without a project."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import cv2
 import numpy as np
 
 from crossfade.core.errors import UserError
-from crossfade.core.files import expanded, write_png
+from crossfade.core.files import expanded
 from crossfade.core.spacing import spread_evenly
 from crossfade.data.dataset import Domain, fitted_size
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace
-from crossfade.data.manifest import Frame, Manifest, Video
-from crossfade.datasets.footage.survey import MIN_CUT_CHANGE, THUMBNAIL
-from crossfade.datasets.frames_with_labels import open_labeled
+from crossfade.datasets.frames_with_labels import SPLIT, Opened, open_labeled
 from crossfade.evaluation.agreement import agreement, classes_in, describe_contradictions, predictions_by_id
 from crossfade.evaluation.label_mapping import MAPPING_ADVICE, guess_table, scored_space
-from crossfade.inference.outputs.overlay import FOLDER_RATE
 from crossfade.labels.classes.class_list import find_classes, find_classes_beside
-from crossfade.labels.classes.id_table import IdTable, binary_table, read_table
+from crossfade.labels.classes.id_table import binary_table, read_table
 from crossfade.labels.masks.reader import LabelReader
-from crossfade.labels.matches import Label
 from crossfade.labels.overview import Example, is_black_and_white, mapping_lines, read_examples, sheet_rows
 from crossfade.media.optical_flow.config import OpticalFlowConfig
-from crossfade.media.video.reader import FrameSource
 from crossfade.media.video.sizes import usual_shape
 from crossfade.models.checkpoint_io import Model
 
@@ -35,7 +29,6 @@ MAX_CONTEXT_FRAMES = 11
 """Maximum number of preceding frames that a network with a temporal module gets as context for a labeled frame."""
 MAPPING_CHECK_FRAMES = 8
 """Number of labeled frames on which the label mapping is compared with a model's predictions."""
-SPLIT = "labeled"
 
 
 @dataclass(frozen=True)
@@ -43,19 +36,16 @@ class LabeledFrames:
     """Labeled frames of videos, or of folders of frames.
 
     Attributes:
-        labels: {frame index: label image} for each of the `sources`.
-        table: what the ids of the label images mean.
+        opened: the frames and their labels.
+        reader: reads these.
         label_space: the classes that models are scored in.
-        reader: reads the labels; None if they are label images of ids.
         examples: some of the frames with their labels.
         sentences: notes for the user on how the labels were interpreted, and what was assumed.
     """
 
-    sources: Sequence[FrameSource]
-    labels: Sequence[Mapping[int, Path]]
-    table: IdTable
+    opened: Opened
+    reader: LabelReader
     label_space: LabelSpace
-    reader: LabelReader | None = None
     examples: Sequence[Example] = field(default=(), repr=False)
     sentences: Sequence[str] = ()
 
@@ -79,52 +69,13 @@ class LabeledFrames:
         memory = MAX_CONTEXT_FRAMES if model.network.past or model.steady or optical_flow else 0
         finds_cuts = model.network.memory is not None  # else a fast pan would pass for cuts, and so for key frames
         memory = model.network.context if finds_cuts else memory
-        reader = self.reader or LabelReader([Label(path) for own in self.labels for path in own.values()], self.table)
-        videos = tuple(
-            video
-            for v in range(len(self.sources))
-            for video in self._write_videos(v, memory, finds_cuts, reader, folder)
-        )
-        manifest, archives = Manifest("labeled frames", reader.labels, folder, videos), None
+        manifest, archives = self.opened.write(folder, self.reader, memory, finds_cuts, self.label_space), None
         if model.network.uses_optical_flow or optical_flow:
             manifest, archives = manifest.save(folder), folder / "optical_flow"
             config = OpticalFlowConfig(estimator=optical_flow or "dis", spans=(1,))
             estimate_data_set(manifest, config, archives, device=device)
-        size = fitted_size(usual_shape(video.size for video in videos), model.size)
+        size = fitted_size(usual_shape(video.size for video in manifest.videos), model.size)
         return Domain(manifest, archives, self.label_space, size, (SPLIT,))
-
-    def _write_videos(self, v: int, memory: int, finds_cuts: bool, reader: LabelReader, folder: Path) -> list[Video]:
-        """Write the labeled frames of source `v` as videos, each frame preceded by up to `memory` earlier ones.
-
-        A gap begins a new video, and so does a scene cut, unless the model `finds_cuts` itself.
-        """
-        source, labels = self.sources[v], self.labels[v]
-        videos: list[list[Frame]] = []
-        sizes: list[tuple[int, int]] = []
-        last, before = -1, np.empty(0, np.float32)
-        for k, seconds, image in source.picked({k - back for k in labels for back in range(memory + 1)}):
-            small = np.asarray(cv2.resize(image, THUMBNAIL, interpolation=cv2.INTER_AREA), np.float32)
-            follows = bool(videos) and k == last + 1 and not source.are_photos and source.size_of(k) == sizes[-1]
-            if not follows or (not finds_cuts and np.abs(small - before).mean() > MIN_CUT_CHANGE):
-                videos.append([])
-                sizes.append(source.size_of(k))
-            name, label = f"{v:03d}-{k:06d}", None
-            write_png(folder / f"{name}.png", image)
-            if k in labels:
-                label = f"{name}-label.png"
-                ids = reader.read(labels[k], sizes[-1])
-                self.label_space.map(np.unique(ids), reader.labels, str(labels[k]))  # an error names the user's file
-                write_png(folder / label, ids)
-            videos[-1].append(Frame(f"{name}.png", label, k / FOLDER_RATE if seconds is None else seconds))
-            last, before = k, small
-        if last < max(labels, default=-1):
-            raise UserError(
-                f"{labels[max(labels)]} labels frame {max(labels)}, which its video does not have: rename it"
-            )
-        return [
-            Video(Path(frames[0].image).stem, SPLIT, size, tuple(frames))
-            for frames, size in zip(videos, sizes, strict=True)
-        ]
 
 
 def find_labeled_frames(
@@ -180,7 +131,7 @@ def find_labeled_frames(
         name for name, k in zip(models[0].classes, classes_in(space, models[0]), strict=True) if k == IGNORE
     ]:
         said.append(f"this label space lacks {', '.join(lacking)}: the model's next best class is scored instead")
-    return LabeledFrames(opened.sources, opened.by_source, reader.table, space, reader, examples, said)
+    return LabeledFrames(opened, reader, space, examples, said)
 
 
 def _find_class_list(frames: Path, labels: Path | None) -> Path | None:

@@ -427,6 +427,7 @@ def _describe_export(
         **({"other_device": MOVING} if form == "torch-export" else {}),
         "frame": "(1, 3, height, width) float32, RGB in [0, 1]" + (", of any size" if labeled else ""),
         "size": list(size),
+        **({} if labeled else {"other_aspect": "shrink the frame until it fits `size`, and fill the rest with 0.5"}),
         "keeps_aspect": graphs["step"].keeps_aspect,
         "precision": "int8" if is_int8 else "float32",
         "enlargement": {"mode": "bilinear", "align_corners": model.network.align_corners},

@@ -13,7 +13,6 @@ from torch import Tensor, nn
 from crossfade.core.errors import UserError, first_line
 from crossfade.core.files import read_json, sha256
 from crossfade.core.results import recover
-from crossfade.data.input_size import InputSize, Resizing
 from crossfade.inference.graphs import Run
 from crossfade.inference.memory_graphs import OnnxMemory, memory_files
 from crossfade.inference.runtimes import int8_runtime, load_onnx
@@ -99,11 +98,20 @@ class OnnxFrameModel(FrameModel):
         return {}
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """Run the graph on the input images `features[1]`, resized to the graph's input size, and return the logits."""
-        images = features[1]
+        """Run the graph on the input images `features[1]`, and return the logits.
+
+        Images of another shape are shrunk until they fit the graph's input, and the rest of that is filled with gray.
+        """
+        images, (height, width) = features[1], self.size
+        scale = min(height / images.shape[-2], width / images.shape[-1])
+        rows, columns = (max(1, round(scale * side)) for side in images.shape[-2:])
         if images.shape[-2:] != self.size:
-            images = F.interpolate(images, self.size, mode="bilinear", antialias=True)
+            images = F.interpolate(images, (rows, columns), mode="bilinear", antialias=True)
+            images = F.pad(images, (0, width - columns, 0, height - rows), value=0.5)
         logits = torch.cat([self.load()(image[None])[0] for image in images.cpu()]).to(images.device)
+        if (rows, columns) != self.size:
+            logits = F.interpolate(logits, self.size, mode="bilinear", align_corners=self.align_corners)
+            logits = logits[..., :rows, :columns]
         return FrameOutput(logits, features, logits)
 
     def parameter_groups(self) -> NoReturn:
@@ -157,7 +165,7 @@ def load_exported(file: Path) -> ExportedModel:
             )
         frame = OnnxFrameModel(file, found)
         temporal = _load_memory(file, found.get("memory"), frame.runtime)
-        size, colors = InputSize(Resizing(size=found["size"])), np.array(found["colors"], np.uint8)
+        size, colors = (found["size"][0], found["size"][1]), np.array(found["colors"], np.uint8)
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise UserError(f"{described} is not the description of an exported graph: export the model again") from error
     frame.check_file()

@@ -131,6 +131,11 @@ class InputFrames(FrameSource):
         self.count = source.count and selection.count_of(source.count, rate)
         self._latest: dict[int, tuple[int, float | None]] = {}
 
+    @property
+    def is_video(self) -> bool:
+        """See `FrameSource.is_video`; the user says so by a rate."""
+        return not self.are_photos and (self._given_rate is not None or self.source.is_video)
+
     def __iter__(self) -> Iterator[np.ndarray]:
         frames, rate = self.source.unread(), self._given_rate
         timed = frames if rate is None else ((k / rate, read) for k, (_, read) in enumerate(frames))

@@ -4,9 +4,8 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from crossfade.data.dataset import MAX_STRETCH, STRETCHED, fitted_size, shrinking_note, stretch
+from crossfade.data.dataset import STRETCHED, fitted_size, shrinking_note, stretch
 from crossfade.data.input_size import InputSize
-from crossfade.inference.exported import ExportedModel
 from crossfade.inference.request import Request
 from crossfade.inference.stream import Prediction, is_steady
 from crossfade.media.video.live import LiveVideo
@@ -96,8 +95,6 @@ def _model_notes(request: Request, frames: FrameSource | LiveVideo) -> Iterator[
                 f"{name} uses temporal smoothing: the predictions of neighboring frames are blended along optical "
                 "flow; --no-steady turns that off"
             )
-            if isinstance(frames, FrameSource) and frames.rate is None:
-                yield "assumed: a folder's pictures are consecutive frames; for unrelated photos, give --no-steady"
         elif model is not None and model.steady and frames.rate is not None:
             yield f"{name} runs without temporal smoothing, because the frames of this video are too far apart in time"
     if request.model.network.uses_optical_flow and request.optical_flow == "none":
@@ -108,13 +105,7 @@ def _format_notes(request: Request, frames: FrameSource | LiveVideo) -> Iterator
     """Yield (topic, note) on the size, the pixels and the rate of the frames."""
     (rows, columns), (height, width) = frames.size, request.model.size
     distortion = stretch(frames.size, request.model.size)
-    if isinstance(request.model, ExportedModel) and distortion > MAX_STRETCH:
-        yield (
-            "shape",
-            f"the graph stretches these frames of {columns} by {rows} pixels to {width} by {height}: export it with a "
-            "--size of their aspect ratio for better results",
-        )
-    elif distortion > STRETCHED and not isinstance(request.model.size, InputSize):
+    if distortion > STRETCHED and not isinstance(request.model.size, InputSize):
         yield (
             "shape",
             f"the model was made for frames of {width} by {height} pixels, and these have {columns} by {rows}: adapt "

@@ -71,6 +71,8 @@ def load_onnx(file: Path, inputs: Sequence[str], runtime: str = "onnx", at_once:
 def _load_into_onnx_runtime(file: Path, inputs: Sequence[str], at_once: int) -> Run:
     import onnxruntime
 
+    onnxruntime.disable_telemetry_events()  # it may have been imported before crossfade
+
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = max(1, torch.get_num_threads() - at_once + 1)  # every caller works too
     options.add_session_config_entry("session.intra_op.allow_spinning", "0")  # leaves the processor to other threads

@@ -155,6 +155,9 @@ class Segmenter:
             return "the GPU, on which only --interval turns it on"
         if self.averaging != ONCE:  # which asks for accuracy rather than speed
             return "test-time augmentation"
+        size = fitted_size(frames.size, self.model.size) if isinstance(frames, FrameSource | LiveVideo) else None
+        if isinstance(self.model.network.frame, OnnxFrameModel) and size not in (None, self.model.size):
+            return "the aspect ratio, which is not that of the graph"
         return None if _may_be_neighbors(frames) else "the time between these pictures"
 
     def start(
@@ -273,7 +276,7 @@ def is_steady(model: Model, frames: Iterable[np.ndarray] | LiveVideo) -> bool:
 
 
 def _may_be_neighbors(frames: Iterable[np.ndarray] | LiveVideo) -> bool:
-    if isinstance(frames, FrameSource) and frames.are_photos:
+    if isinstance(frames, FrameSource) and not frames.is_video:
         return False
     rate = frames.rate if isinstance(frames, FrameSource | LiveVideo) else None
     return rate is None or are_neighbors(1 / rate)

@@ -58,6 +58,11 @@ def real_path(path: Path) -> Path:
     return Path(os.path.realpath(path))  # Path.resolve raises an error for such links before Python 3.13
 
 
+def named_path(path: Path) -> Path:
+    """Return `real_path`, but keep the name of a link to a file, whose target in DVC's cache has no suffix."""
+    return real_path(path.parent) / path.name if path.is_file() else real_path(path)
+
+
 def existing_folder(root: Path, key: str = ROOT_KEY) -> Path:
     """Return the absolute path of a folder that the user has named under `key`; UserError if there is none."""
     found = real_path(expanded(root))

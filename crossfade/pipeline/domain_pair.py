@@ -12,7 +12,8 @@ from crossfade.core.spacing import evenly_spaced
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.labels_apart import APART
-from crossfade.data.manifest import Frame, Manifest
+from crossfade.data.leaks import LEAKS, LEAKS_APART
+from crossfade.data.manifest import Manifest
 from crossfade.data.shards import shards_folder
 from crossfade.datasets import DATASETS
 from crossfade.evaluation.config import EvaluationDomain
@@ -113,13 +114,14 @@ class DomainPair:
         if self.labels_apart is None:
             return self.target_with_labels
         manifest = Manifest.load(self.workspace.root / self._index(TARGET)["data"] / APART)
+        manifest = manifest.without(self._index(TARGET).get(LEAKS_APART, {}))
         return replace(self.target, manifest=manifest, optical_flow=None, splits=("train",), shards=None)
 
     def few_labels(self, count: int) -> Domain:
         """Return the target's adaptation splits, keeping the labels of only `count` evenly spaced labeled frames.
 
         Raises:
-            UserError: fewer frames have labels, or a labeled frame is a duplicate of an evaluation frame.
+            UserError: fewer frames have labels.
         """
         domain, target = self.labeled_target, self.config.target
         labeled = domain.labeled_frames
@@ -129,18 +131,6 @@ class DomainPair:
                 f"train_labels asks for {count} labeled frames, and {target} has {len(labeled)} in {splits}: label "
                 "more frames there, or ask for fewer"
             )
-        files = domain.manifest.files or {}  # frames within archives are not listed one by one
-
-        def content(frame: Frame) -> str:
-            return str(files[frame.image]["sha256"]) if frame.image in files else frame.image
-
-        scored = {content(frame) for video in self.evaluation.videos for frame in video.frames}
-        for frame in labeled:
-            if content(frame) in scored:
-                raise UserError(
-                    f"{domain.manifest.root / frame.image} has a label to train on, and a copy of it is scored in "
-                    f"split '{self.config.evaluate_on}' of {target}: remove one of them"
-                )
         chosen = {labeled[k].label for k in evenly_spaced(len(labeled), count)}
         return replace(domain, manifest=domain.manifest.with_labels_of(chosen))
 
@@ -166,7 +156,7 @@ class DomainPair:
 
         The hash of `labels_apart` is among them only for a run that `reads_labels`.
         """
-        keys = ("data_set", "data_hash", "optical_flow_hash", "estimator", *([APART] if reads_labels else []))
+        keys = ("data_set", "data_hash", "optical_flow_hash", "estimator", LEAKS, *[APART, LEAKS_APART] * reads_labels)
         return {side: {key: self._index(side)[key] for key in keys if key in self._index(side)} for side in sides}
 
     def indexed(self, side: str) -> Domain:
@@ -212,9 +202,10 @@ class DomainPair:
         return {}
 
     def _manifest(self, side: str) -> Manifest:
-        """Return the manifest of a domain's data set, which is read on first use."""
+        """Return the manifest of a domain without the frames that would leak, which is read on first use."""
         if side not in self._manifests:
-            self._manifests[side] = Manifest.load(self.workspace.root / self._index(side)["data"])
+            whole = Manifest.load(self.workspace.root / self._index(side)["data"])
+            self._manifests[side] = whole.without(self._index(side).get(LEAKS, {}))
         return self._manifests[side]
 
 

@@ -1,6 +1,6 @@
 """Index a domain pair: check both data sets, and write the hashes that later stages depend on."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -12,7 +12,8 @@ from crossfade.data.dataset import Domain
 from crossfade.data.flips import describe_flips
 from crossfade.data.label_space import OWN
 from crossfade.data.labels_apart import APART
-from crossfade.data.manifest import UNLABELED, Manifest
+from crossfade.data.leaks import LEAKS, LEAKS_APART, Guard, Spot, by_clip
+from crossfade.data.manifest import UNLABELED, Manifest, Video
 from crossfade.data.manifest_io import read_about
 from crossfade.datasets.own_lists import describe_other_list
 from crossfade.pipeline.config.presets import with_presets
@@ -23,24 +24,33 @@ from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 NO_COMMON_CLASS = "no pixel of '{}' has a class of label space '{}': check the ids of its labels, or list other classes"
 
 
-def index_pair(workspace: Workspace, name: str, pair: Pair, check_frames: bool = True) -> list[str]:
+def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
     """Check a pair's source and target data, write source.json and target.json, and return the lines to print.
 
     Class statistics are recorded for the source only. The target's labels are checked for unknown ids, and nothing
-    about them is recorded. The first problem found raises a UserError. `check_frames` also reads every frame and its
-    optical flow, so that no training on a cluster fails late.
+    about them is recorded. Every frame and its optical flow are read, so that no training on a cluster fails late, and
+    those that would leak into a score are left out. The first problem found raises a UserError.
     """
     space, domains = pair.space, _domains(workspace, pair)
-    for domain in domains if check_frames else ():
-        _check(workspace, domain)
-    counts = [count_classes(domain.manifest, domain.splits, space).tolist() for domain in domains]
+    for domain in domains:
+        check_files(domain.manifest)
+        check_hashes(domain.manifest)
+        check_optical_flow(domain.manifest, domain.splits, workspace.optical_flow(domain.manifest.data_set))
     target = domains[-1].manifest
+    guard = _guard(workspace, pair, target)
+    trained = ((pair.source_split,), tuple(split for split in pair.adapt_on if split != pair.evaluate_on))
+    records, lines, counts = _records(workspace, pair, domains), [], []
+    for record, domain, splits in zip(records[-len(domains) :], domains, trained[-len(domains) :], strict=True):
+        left_out, said = _left_out(workspace, guard, domain.manifest, splits)
+        record |= {LEAKS: left_out} if left_out else {}
+        lines += [f"{name}: {line}" for line in said]
+        counts.append(count_classes(domain.manifest.without(left_out), domain.splits, space).tolist())
     class_pixels = dict(zip(space.classes, counts[0], strict=True)) if len(domains) > 1 else {}
-    _check_no_leakage(pair, domains)
     absent = [c for c, n in class_pixels.items() if n == 0]
     if len(absent) == len(space.classes):
         raise UserError(NO_COMMON_CLASS.format(pair.source, space.name))
-    lines = [f"{name}: the source labels lack {', '.join(absent)}, which therefore cannot be learned"] if absent else []
+    if absent:
+        lines.append(f"{name}: the source labels lack {', '.join(absent)}, which therefore cannot be learned")
     lines += [f"{name}: {line}" for line in describe_flips(space.classes, pair.flip, "`flip: true` in the pair")]
     for manifest in (domain.manifest for domain in domains if domain.manifest.labels == OWN):
         lines += describe_other_list(manifest.data_set, manifest.bases.values(), space)
@@ -48,10 +58,12 @@ def index_pair(workspace: Workspace, name: str, pair: Pair, check_frames: bool =
     if (apart := workspace.data(pair.target) / APART).is_dir():
         labeled = replace(labeled, manifest=Manifest.load(apart), splits=("train",))
         count_classes(labeled.manifest, labeled.splits, space)  # raises an error for an unknown id
+        left_out, _ = _left_out(workspace, guard, labeled.manifest, labeled.splits, pair.target)
+        records[-1] |= {LEAKS_APART: left_out} if left_out else {}
     _warn_of_unused_labels(workspace, pair.target, labeled)
     if target.labels != UNLABELED:
         space.table(target.labels)  # raises an error if the label space does not map these ids
-    source_record, target_record = _records(workspace, pair, domains)
+    source_record, target_record = records
     with atomic_folder(workspace.side(name, SOURCE).parent) as temporary:
         write_json(temporary / f"{SOURCE}.json", source_record | {"class_pixels": class_pixels}, checked=True)
         write_json(temporary / f"{TARGET}.json", target_record, checked=True)
@@ -63,7 +75,8 @@ def is_indexed(workspace: Workspace, name: str, pair: Pair) -> bool:
     files = [workspace.side(name, side) for side in (SOURCE, TARGET)]
     if not all(file.is_file() for file in files):
         return False
-    recorded = [{key: value for key, value in read_json(file).items() if key != "class_pixels"} for file in files]
+    found = "class_pixels", LEAKS, LEAKS_APART
+    recorded = [{key: value for key, value in read_json(file).items() if key not in found} for file in files]
     return up_to_date(recorded, _records(workspace, pair, _domains(workspace, pair)))
 
 
@@ -74,15 +87,6 @@ def _domains(workspace: Workspace, pair: Pair) -> list[Domain]:
         Domain(Manifest.load(workspace.data(name)), workspace.optical_flow(name), pair.space, pair.size, read)
         for name, read in zip(pair.data_sets, splits, strict=True)
     ]
-
-
-def _check(workspace: Workspace, domain: Domain) -> None:
-    """Check the files and the optical flow of a domain."""
-    manifest = domain.manifest
-    check_files(manifest)
-    check_hashes(manifest)
-    check_videos(manifest, domain.splits)
-    check_optical_flow(manifest, domain.splits, workspace.optical_flow(manifest.data_set))
 
 
 def _warn_of_unused_labels(workspace: Workspace, name: str, labeled: Domain) -> None:
@@ -101,28 +105,41 @@ def _warn_of_unused_labels(workspace: Workspace, name: str, labeled: Domain) -> 
         print(f"warning: no recipe learns from data_sets.{name}.train_labels: {remedy}")
 
 
-def _check_no_leakage(pair: Pair, domains: Sequence[Domain]) -> None:
-    """Raise a UserError if a label of the evaluation split also occurs in a split that is trained on."""
-    scored = _labeled(domains[-1].manifest, (pair.evaluate_on,))
-    others = tuple(split for split in pair.adapt_on if split != pair.evaluate_on)
-    for domain, splits in zip(domains, ((pair.source_split,), others)[-len(domains) :], strict=True):
-        data_set, known = domain.manifest.data_set, {label for _, label in scored}
-        if data_set != pair.target:  # another data set may hold converted copies of the labels
-            known |= {image for image, _ in scored}
-        shared = sorted(frame[1] for frame in _labeled(domain.manifest, splits) if not known.isdisjoint(frame))
-        if shared:
+def _guard(workspace: Workspace, pair: Pair, target: Manifest) -> Guard:
+    """Check the frames that are scored, and set up their guard."""
+    scored = [(target, pair.evaluate_on)]
+    for manifest, split in scored:
+        check_videos(manifest, (split,))
+    return Guard(scored)
+
+
+def _left_out(
+    workspace: Workspace, guard: Guard, manifest: Manifest, splits: Sequence[str], data_set: str | None = None
+) -> tuple[Mapping[str, list[int]], list[str]]:
+    """Find the frames of some splits that would leak into a score, and say how many they are.
+
+    Raises:
+        UserError: that is all of a split, or a frame that the user has labeled for the training.
+    """
+    name, videos = data_set or manifest.data_set, manifest.split(*splits)
+    if not (leaks := guard.leaks(manifest, videos)):
+        return {}, []
+
+    def both(video: Video, k: int) -> str:
+        scored = guard.spots[min(leaks[video, k])].title
+        return f"{Spot(manifest, video, k).title} shows the same or nearly the same as {scored}, which is scored"
+
+    if workspace.written("data_sets").get(name, {}).get("train_labels"):
+        for video, k in (place for place in leaks if place[0].frames[place[1]].label):
+            raise UserError(f"{both(video, k)}, and has a label to train on: remove one of these two labels")
+    for split in splits:
+        if all((video, k) in leaks for video in manifest.split(split) for k in range(len(video.frames))):
             raise UserError(
-                f"{len(shared)} labels of {pair.target}'s split '{pair.evaluate_on}', which is scored, are in "
-                f"{data_set}'s '{'+'.join(splits)}' too ({shared[0]}) and would be trained on: make splits that share "
-                "no frame"
+                f"nothing is left of {name}'s split '{split}' to train on, because every frame would leak into the "
+                f"score; {both(*next(iter(leaks)))}: add other frames, or score fewer"
             )
-
-
-def _labeled(manifest: Manifest, splits: tuple[str, ...]) -> set[tuple[str, str]]:
-    """Return the (image path, label path) of every labeled frame in these splits."""
-    root = manifest.root.resolve()
-    frames = (frame for video in manifest.split(*splits) for frame in video.frames) if splits else ()
-    return {(str(root / frame.image), str(root / frame.label)) for frame in frames if frame.label is not None}
+    count = f"{len(leaks)} of the {sum(len(video.frames) for video in videos)} frames of {name}"
+    return by_clip(leaks), [f"left out {count}, which would leak into the score; {both(*next(iter(leaks)))}"]
 
 
 def _records(workspace: Workspace, pair: Pair, domains: Sequence[Domain]) -> list[dict[str, Any]]:

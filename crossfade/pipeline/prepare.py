@@ -33,7 +33,7 @@ def prepare_pair(workspace: Workspace, params: Params, name: str, workers: int =
     for data_set in reversed(pair.data_sets):  # the target first: the user's videos may be refused
         config = params.data_sets[data_set]
         inputs = _inputs(workspace, data_set, config)
-        if not up_to_date(_recorded_inputs(workspace, data_set, config, inputs), inputs):
+        if not up_to_date(_recorded_inputs(workspace, data_set, config), inputs):
             make_data_set(workspace, data_set, config, workers)
         changed |= not is_estimated(workspace.optical_flow(data_set), params.optical_flow[data_set])
     if changed or not is_indexed(workspace, name, pair):
@@ -70,13 +70,11 @@ def _section(config: BaseModel) -> dict[str, Any]:
     return {key: value for key, value in given.items() if key not in location_keys(type(config).model_fields)}
 
 
-def _recorded_inputs(
-    workspace: Workspace, data_set: str, config: BaseModel, current: dict[str, Any]
-) -> dict[str, Any] | None:
+def _recorded_inputs(workspace: Workspace, data_set: str, config: BaseModel) -> dict[str, Any] | None:
     """Return the inputs from which a data set's folder was made, or None if it must be made again.
 
     The record of `make_data_set` is used if it describes this folder. Otherwise DVC has restored the folder from its
-    cache, and dvc.lock has the inputs. A folder without any record is assumed to match the `current` inputs.
+    cache, and dvc.lock has the inputs.
     """
     manifest, record = workspace.data(data_set) / FRAMES, _record_file(workspace, data_set)
     if not manifest.is_file():
@@ -86,8 +84,7 @@ def _recorded_inputs(
         return known["inputs"]
     stage = recorded_stages(workspace).get(f"download@{data_set}")
     if stage is None:
-        earlier = workspace.checkpoints("steps") / f"data-{data_set}.json"  # release 0.1.0 recorded only a hash
-        return None if record.is_file() or earlier.is_file() else current
+        return None
     places = {key: vars(config)[key] for key in location_keys(type(config).model_fields)}
     key = f"data_sets.{data_set}"
     try:

@@ -31,7 +31,7 @@ from crossfade.pipeline.config.schema import Continued, Network, Params, Recipe
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.logged import log_data
 from crossfade.pipeline.teachers import LoadedTeacher, load_teacher
-from crossfade.pipeline.versions import label_space_version
+from crossfade.pipeline.versions import code_hashes, label_space_version
 from crossfade.pipeline.workspace import LEFT_OUT, SOURCE
 from crossfade.teachers.config import StudentConfig, TeacherOptions
 from crossfade.teachers.label import reading_version
@@ -43,6 +43,8 @@ from crossfade.training.tracking.base import Tracker
 from crossfade.training.tracking.provenance import read_run
 
 RENDERED_LICENSE, OTHER_LICENSE = "rendered by crossfade, Apache-2.0", "see the terms of this data set"
+EXTENSIONS = "extensions"
+"""The key among the facts of a run with the hashes of the user's code that it trains with."""
 FINE_TUNING = "fine_tuning"
 """The key among the parameters of a run on the labeled frames, with its "steps" and the number of these "frames"."""
 
@@ -209,6 +211,7 @@ class Run:
     def is_done(self) -> bool:
         """Return whether the model folder already holds the complete result of an identical run."""
         facts, known = self.facts() | {"code": TRAINED_BY}, read_note(self.folder / "run.json") or {}
+        known = self._own_code | known  # models up to 0.8.0 do not record it
         return up_to_date({key: known[key] for key in facts if key in known}, facts) and is_whole(self.folder)
 
     def facts(self) -> dict[str, Any]:
@@ -222,6 +225,7 @@ class Run:
             "data": self._data,
             "parameters": {"pair": options_of(self.pair.config), **self.parameters},
             **self._own_classes,
+            **self._own_code,
         }
         return facts if self.pretrained is None else facts | {"pretrained": self.pretrained}
 
@@ -232,6 +236,7 @@ class Run:
             "network": options_of(self.model),
             "data": self._data,
             **self._own_classes,
+            **self._own_code,
         }
         pretrained = self.pretrained or {}
         if "weights" in pretrained:
@@ -249,6 +254,10 @@ class Run:
     @property
     def _data(self) -> dict[str, dict[str, Any]]:
         return self.pair.facts(*self.sides, reads_labels=self.train_labels is not None or self.step == FINE_TUNING)
+
+    @property
+    def _own_code(self) -> dict[str, list[str]]:
+        return {EXTENSIONS: hashes} if (hashes := code_hashes(self.method, self.model.frame)) else {}
 
     @property
     def _own_classes(self) -> dict[str, Any]:

@@ -15,12 +15,14 @@ other projects out of date.
 
 import hashlib
 import json
+import sys
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 from pydantic import BaseModel
 
-from crossfade.core.files import expanded, read_json, write_json
+from crossfade.core.files import expanded, read_json, sha256, write_json
 from crossfade.core.versions import INDEX, PRESETS, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, VOTING, name_of
 from crossfade.core.yaml_files import parse, read_text
 from crossfade.data.estimate_optical_flow import is_estimated
@@ -29,6 +31,7 @@ from crossfade.data.label_space import NAMELESS, OWN, LabelSpace, label_space_na
 from crossfade.data.manifest_places import note_place
 from crossfade.datasets import data_set_spec, input_states
 from crossfade.models.checkpoint_io import read_description
+from crossfade.models.frame import FRAME_MODELS, FrameModelConfig
 from crossfade.models.shipped import model_path
 from crossfade.models.weight_files import weights_hash
 from crossfade.pipeline.config.copies import originals
@@ -130,16 +133,33 @@ def teacher_version(config: TeacherOptions, workspace: Workspace) -> str:
 
 
 def adaptation_versions(workspace: Workspace, space: LabelSpace) -> dict[str, str]:
-    """Return the versions of the presets and of the reading of pseudo-labels, if the project depends on them."""
+    """Return the versions of what only some projects have: presets, pseudo-labels, extensions and teachers' folders."""
     file = workspace.root / PARAMS.name
     if not file.is_file():
         return {}
-    numbers = {"presets": PRESETS} if uses_presets(parse(read_text(file))) else {}
-    if reading := reading_version(space):
-        params = read_params(file)
-        if any(params.recipe(name).method.has_pseudo_labels for name in params.recipe_names):
-            numbers |= reading
-    return {what: name_of(what, number) for what, number in numbers.items()}
+    numbers, params = {"presets": PRESETS} if uses_presets(parse(read_text(file))) else {}, read_params(file)
+    methods = [params.recipe(name).method for name in params.recipe_names]
+    if any(method.has_pseudo_labels for method in methods):
+        numbers |= reading_version(space)
+    folders = (each.folder for method in methods if (each := method.other_teacher) and each.folder)
+    files = [
+        path for each in folders for path in sorted((workspace.root / expanded(each)).rglob("*")) if path.is_file()
+    ]
+    hashes = [*code_hashes(*methods), *(sha256(each) for each in files if each.suffix.lower() in (".png", ".json"))]
+    own = {"own_files": hashlib.sha256(" ".join(hashes).encode()).hexdigest()[:12]} if hashes else {}
+    return {what: name_of(what, number) for what, number in numbers.items()} | own
+
+
+def code_hashes(*configs: BaseModel) -> list[str]:
+    """Hash the files of the user's extensions that define some methods or frame models."""
+    kinds = (FRAME_MODELS[each.kind] if isinstance(each, FrameModelConfig) else type(each) for each in configs)
+    modules = {getattr(kind, "__module__", "crossfade") for kind in kinds}
+    files = (
+        getattr(sys.modules.get(name), "__file__", None)
+        for name in sorted(modules)
+        if name.split(".")[0] != "crossfade"
+    )
+    return [sha256(Path(file))[:12] for file in files if file]
 
 
 def label_space_version(space: LabelSpace) -> str:
@@ -202,4 +222,5 @@ def _network_version(network: Network, workspace: Workspace) -> str:
         weights = str(read_description(model_path(network.start, workspace.root))["weights"]["sha256"])
     elif network.weight_file is not None:
         weights = weights_hash(workspace.root / expanded(network.weight_file))
+    weights = " ".join([weights, *code_hashes(network.model.frame)])
     return weights if TRAINING == 1 else f"{TRAINED_BY} {weights}"

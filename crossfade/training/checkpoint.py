@@ -168,11 +168,8 @@ class Checkpoints:
         if self.rank == 0 and found is None:
             self._warn_of_other_inputs()
         if self.rank == 0 and found is not None and found[1]["code"] != TRAINED_BY:
-            _log.warning(
-                "the checkpoint of step %d was written by a version of crossfade that trains differently: to train "
-                "with the current version only, delete %s and start again", found[0], self.folder,
-            )  # fmt: skip
-        return found
+            _log.warning("the checkpoint of step %d is of a version that trains differently: starting again", found[0])
+        return found if found is not None and found[1]["code"] == TRAINED_BY else None
 
     def _warn_of_other_inputs(self) -> None:
         """Warn about checkpoints that are there but were made with other inputs, and name the differences."""

@@ -295,7 +295,8 @@ class _Training:
         if not np.isfinite(total) or total > _DIVERGED * max(1.0, abs(float(self._first_loss))):
             listed = ", ".join(f"{name} {value:.3g}" for name, value in terms.items())
             how = "has diverged" if np.isfinite(total) else "is not finite"
-            raise UserError(f"the loss {how} at step {done} ({listed}): lower the learning rate")
+            overflow = ", or set CROSSFADE_FLOAT32=on if float16 has overflowed" * self.formats.fp16
+            raise UserError(f"the loss {how} at step {done} ({listed}): lower the learning rate{overflow}")
         return terms | scalars | {"loss/total": total, "train/lr": update.learning_rate}
 
     def _save(self, done: int) -> None:

@@ -42,7 +42,7 @@ NETWORKS = {
         "multiple": 32,
     },
     "segformer": {"channels": 8},
-    "daformer": {"encoder": "mit_b0", "channels": 8},
+    "daformer": {"encoder": "mit_b0", "channels": 8, "pretrained": False},
     "psp": {"encoder": "resnet10t", "pretrained": False, "channels": 8},
     "fcn": {"encoder": "resnet10t", "pretrained": False, "channels": 8},
     "hrda": {"inner": NETWORK, "width": 8},

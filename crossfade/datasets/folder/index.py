@@ -1,10 +1,9 @@
 """Indexes a folder of images in place, with or without labels; a folder of videos is read as footage."""
 
-import filecmp
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import groupby, pairwise, product
+from itertools import groupby
 from pathlib import Path
 
 import numpy as np
@@ -12,7 +11,7 @@ import numpy as np
 from crossfade.core.errors import UserError
 from crossfade.core.files import expanded
 from crossfade.data.labels_apart import APART, save_apart
-from crossfade.data.manifest import Frame, Manifest, Reading, Video
+from crossfade.data.manifest import Frame, Manifest, Origin, Reading, Video
 from crossfade.data.manifest_places import root_name
 from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
 from crossfade.datasets.folder.labels import check_classes, id_table, read_labels
@@ -22,11 +21,12 @@ from crossfade.datasets.folder.splits import (
     MIN_UNSCORED,
     SHARES,
     Files,
+    count_apart,
     count_scored,
-    describe_scored,
     find_videos,
     held_out_sequences,
     is_split_by_labels,
+    origins,
     own_splits,
     wants_all_scored,
 )
@@ -34,7 +34,7 @@ from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.labeled_frames import keep_labeled_frames
-from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES, describe_near, find_labels
+from crossfade.datasets.footage.labels import check_apart, find_labels
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.assignment.match import match_at
@@ -47,7 +47,7 @@ from crossfade.labels.files.paths import Picture, describe, list_pictures, match
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label, Matches, counted, label_count, left_out, places, range_notes
 from crossfade.labels.subset import describe_folders, describe_scored_labels, describe_subset
-from crossfade.media.folders import existing_folder, files_with_suffix, real_path
+from crossfade.media.folders import existing_folder, files_with_suffix, named_path, real_path
 from crossfade.media.images import IMAGE_SUFFIXES, image_size, read_image
 from crossfade.media.pictures.array_formats import ARRAY_SUFFIXES, HDF5_SUFFIXES
 from crossfade.media.video.folder import in_order
@@ -75,33 +75,33 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
     for sentence in (*files.notes, *labels.notes, *usage):
         print(f"{folder.name}: {sentence}")
     clips, roots = [], {root_name(k): each for k, each in enumerate([root, *map(existing_folder, config.more_roots)])}
+    known = origins(config, files)
     for split, images in found:
         size, frames = image_size(root / images[0].path), []
         for k, image in enumerate(images):
             ref = labels.refs[files.labels[image.path]] if image.path in files.labels else None
             frames.append(Frame(str(root / image.path), ref, round(k / config.rate, 6)))
-        clips.append(Video(_clip_name(Path(images[0].path), roots), split, size, tuple(frames)))
+        name = _clip_name(Path(images[0].path), roots)
+        clips.append(Video(name, split, size, tuple(frames), origin=known.get(images[0].path)))
     bases = roots | {key: (root / expanded(path)).resolve() for key, path in config.label_places.items()}
     if few is not None and config.labels_apart:
-        _store_apart(config, few, clips, folder)
+        _store_apart(config, few, clips, known, folder)
         del bases["train_labels"]
     reading = Reading(labels="palette")
     return Manifest(folder.name, labels.table, folder, tuple(clips), reading=reading, bases=bases).save(folder)
 
 
-def _store_apart(config: OwnFolderConfig, few: Files, clips: Sequence[Video], folder: Path) -> None:
-    """Copy the labeled images of `few`; raises a UserError if one has a copy among the scored frames of `clips`."""
+def _store_apart(
+    config: OwnFolderConfig, few: Files, clips: Sequence[Video], known: Mapping[str, Origin], folder: Path
+) -> None:
+    """Copy the labeled images of `few`, and note where the `clips` have them."""
     reader, copies = LabelReader([*few.matched.values()], id_table(config)), []
-    images = {few.root / image: label for image, label in few.labels.items()}
-    sizes = {file.stat().st_size for file in images}
-    scored = (Path(frame.image) for clip in clips if clip.split != "train" for frame in clip.frames if frame.label)
-    for file, copy in product(images, (each for each in scored if each.stat().st_size in sizes)):
-        if filecmp.cmp(file, copy, shallow=False):
-            raise UserError(f"{file} has a label to train on, and its copy {copy} is scored: remove one of them")
-    for k, (file, label) in enumerate(images.items()):
-        image = read_image(file.parent, file.name)
+    images = {few.root / image for image in few.labels}
+    for k, (path, label) in enumerate(few.labels.items()):
+        image = read_image(few.root, path)
         ids = reader.read(label, (image.shape[0], image.shape[1]))
-        copies.append(footage.write_clip(folder / APART, "train", f"{k:06d}", [image], np.zeros(1), {0: ids}))
+        copy = footage.write_clip(folder / APART, "train", f"{k:06d}", [image], np.zeros(1), {0: ids})
+        copies.append(replace(copy, origin=known.get(path, Origin(""))._replace(title=path)))
     for sentence in (f"to train on: {label_count(few.matched.values())}", *reader.sentences()):
         print(f"{folder.name}: {sentence}")
     same = ((clip, k) for clip in clips for k, frame in enumerate(clip.frames) if Path(frame.image) in images)
@@ -128,21 +128,34 @@ def describe_use(config: OwnFolderConfig, has_oracle: bool = False) -> list[str]
     if not (videos := footage_of(config, files)):
         said = _select_images(config, files, _train_files(config))[2]
         return said + (oracle if is_split_by_labels(config, files) else [])
-    used = f"up to {videos.clips} clips{' or photos' if files.images else ''} without labels are used"
+    used = _describe_kept(videos)
+    _check_labels_apart(videos)
     if count := _count_if_all_scored(config, videos):
-        return [used, describe_scored_labels(count, count), *oracle, *_describe_near(videos)]
+        return [used, describe_scored_labels(count, count), *oracle]
     if videos.labels is None or not videos.labels.for_oracle:
-        return [used, *_describe_near(videos)]
+        return [used]
     part = f"only about the last {1 - videos.labels.for_oracle:.0%} of the labeled clips are scored"
     return [used, part, TOO_DENSE] if config.score_all and not config.splits else [used, part]
 
 
-def _describe_near(videos: FootageConfig) -> Iterator[str]:
+def _describe_kept(videos: FootageConfig) -> str:
+    """Say how much of some footage is stored, as far as its files state their lengths."""
+    sources = [*open_videos(videos.patterns)[0].values()]
+    limit = f"up to {videos.clips} clips or photos without labels are used"
+    if len(sources) > videos.clips:
+        return f"{limit}, which leaves out {len(sources) - videos.clips} of the {len(sources)} files; raise `frames`"
+    fits = videos.expected_frames(sources) < videos.clips * videos.clip_frames
+    if videos.joined_frames and fits and all(each.count and each.is_video for each in sources):
+        return f"all of the footage is used, at up to {videos.rate:g} frames a second, except near scored frames"
+    return f"{limit}, spread over all of the footage; what does not move is mostly left out"
+
+
+def _check_labels_apart(videos: FootageConfig) -> None:
     if videos.labels and videos.train_labels:
         opened, _ = open_videos(videos.patterns)
         both = (find_labels(each, [*opened], [*opened.values()]) for each in (videos.train_labels, videos.labels))
         for source, trained, scored in zip(opened.values(), *both, strict=True):
-            yield from describe_near(trained, scored, source.rate) if source.rate else ()
+            check_apart(trained, scored, source.rate)
 
 
 def _count_if_all_scored(config: OwnFolderConfig, videos: FootageConfig) -> int:
@@ -154,8 +167,7 @@ def _count_if_all_scored(config: OwnFolderConfig, videos: FootageConfig) -> int:
     free = total = 0
     for source, own in zip(opened.values(), labels, strict=True):
         end = source.count or max(own, default=0) + 1
-        shortest = MIN_CLIP_FRAMES * max(1, round((source.rate or config.rate) / config.rate))
-        free += sum(b - a - 1 for a, b in pairwise([-1, *sorted(own), end]) if b - a > shortest)
+        free += count_apart(sorted(own), end, (source.rate or config.rate) if source.is_video else None)
         total += end
     return sum(map(len, labels)) if free >= MIN_UNSCORED * total else 0
 
@@ -186,7 +198,7 @@ def _select_images(
     if not is_split_by_labels(config, files):
         said += [TOO_DENSE] if wants_all_scored(config, files) else []
         said += footage.describe_held_out(held_out_sequences(config, found))
-    return kept, found, [*said, *describe_scored(kept, found)]
+    return kept, found, said
 
 
 def _with_train_labels(
@@ -214,7 +226,7 @@ def find_files(config: OwnFolderConfig) -> Files:
     if parts := parts_of(config):
         return joined_files([*map(find_files, parts)])
     root = existing_folder(config.root)
-    place = real_path(root / expanded(config.labels)) if config.labels else root
+    place = named_path(root / expanded(config.labels)) if config.labels else root
     if not place.exists():
         raise UserError(f"there is no folder or file {place}: correct the path of the labels")
     found = sort_pictures(root, config.images, None if place == root else place)
@@ -330,7 +342,7 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
         raise UserError(f"{root} holds videos: remove `images`, and give `val` in `splits` as a fraction")
     others = {path.name for path in root.iterdir()} - {video.partition("/")[0] for video in videos}
     inside = [root / name for name in sorted(others) if describe(f"{name}/0").kind == "label"]
-    few = config.train_labels and (root / expanded(config.train_labels)).resolve()
+    few = config.train_labels and named_path(root / expanded(config.train_labels))
     inside = [place for place in inside if few is None or not few.is_relative_to(place.resolve())]
     folder = root / expanded(config.labels) if config.labels else next(iter(inside), None)
     table = str(config.table_file or config.table)
@@ -342,7 +354,7 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
 
 
 def _clips_of(config: OwnFolderConfig, folders: Iterable[Path], labels: FootageLabels | None) -> FootageConfig:
-    few = config.train_labels and (existing_folder(config.root) / expanded(config.train_labels)).resolve()
+    few = config.train_labels and named_path(existing_folder(config.root) / expanded(config.train_labels))
     length = config.clip_frames or CLIP_FRAMES
     return FootageConfig(
         videos=tuple(sorted(map(str, folders))),

@@ -1,5 +1,6 @@
 """Divides the images of a folder into splits, and finds those that are consecutive frames of a video."""
 
+import math
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -12,6 +13,8 @@ import numpy as np
 
 from crossfade.core.errors import UserError
 from crossfade.core.spacing import spread_evenly, spread_irregularly
+from crossfade.data.leaks import NEAR_SECONDS
+from crossfade.data.manifest import Origin
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.labels import id_table
 from crossfade.datasets.footage.survey import THUMBNAIL
@@ -20,6 +23,8 @@ from crossfade.labels.matches import Label
 from crossfade.labels.subset import describe_scored_labels, sample_source
 from crossfade.media.folders import listed_paths, read_lines
 from crossfade.media.images import IMAGE_SUFFIXES, read_image
+from crossfade.media.pictures.order import are_frames
+from crossfade.media.video.identity import content_id
 
 SHARES: Mapping[str, float] = {"train": 0.8, "val": 0.2}
 """The default split fractions, for a folder that defines no splits."""
@@ -98,7 +103,18 @@ def wants_all_scored(config: OwnFolderConfig, files: Files) -> bool:
 
 def is_split_by_labels(config: OwnFolderConfig, files: Files) -> bool:
     """Return whether all labels are scored, which must leave enough images to adapt to."""
-    return wants_all_scored(config, files) and len(files.labels) <= (1 - MIN_UNSCORED) * len(files.images)
+    if not wants_all_scored(config, files):
+        return False
+    rate = config.rate if origins(config, files) else None
+    runs = ([*group] for _, group in groupby(files.images, _sequence_of))
+    free = sum(count_apart([k for k, p in enumerate(run) if p.path in files.labels], len(run), rate) for run in runs)
+    return free >= MIN_UNSCORED * len(files.images)
+
+
+def count_apart(scored: Sequence[int], count: int, rate: float | None) -> int:
+    """Count the frames of a video that are not near the `scored` ones; photos have no `rate`."""
+    reach = 1 if rate is None else math.ceil(NEAR_SECONDS * rate - 1e-3)
+    return sum(max(0, b - a + 1 - 2 * reach) for a, b in pairwise([-reach, *scored, count - 1 + reach]))
 
 
 def _split_by_labels(files: Files, length: int, most: int | None) -> list[tuple[str, Sequence[Picture]]]:
@@ -148,18 +164,16 @@ def count_scored(files: Files, found: Sequence[tuple[str, Sequence[Picture]]]) -
     return [describe_scored_labels(len(scored), len(labeled), lacking, name)]
 
 
-def describe_scored(files: Files, found: Sequence[tuple[str, Sequence[Picture]]]) -> list[str]:
-    """Say so if the split "val" of `find_videos` has labeled frames of a video that is also trained on."""
-    trained = {_sequence_of(clip[0]) for split, clip in found if split == "train" and len(clip) > 1}
-    scored = [image for split, clip in found if split == "val" for image in clip if image.path in files.labels]
-    shared = [image for image in scored if _sequence_of(image) in trained]
-    if not shared:
-        return []
-    return [
-        f"{len(shared)} of the {len(scored)} labeled frames in the split val, first {shared[0].path}, are from videos "
-        "whose other frames are in the split train, which flatters a score; the data set's key "
-        "`splits: {val: VIDEO/*, train: 1.0}` holds out a whole video"
-    ]
+def origins(config: OwnFolderConfig, files: Files) -> dict[str, Origin]:
+    """Place each image in its recording, by its path, if the images are frames; some of them may be read as stills."""
+    found: dict[str, Origin] = {}
+    runs = [[*group] for _, group in groupby(files.images, _sequence_of)]
+    longest = max(runs, key=len, default=[])
+    is_video = config.sequences or are_frames(lambda k: read_image(files.root, longest[k].path, 4), len(longest))
+    for images in runs if is_video or _is_video(files) else ():
+        recording = content_id(files.root / images[0].path)
+        found |= {image.path: Origin(recording, k / config.rate) for k, image in enumerate(images)}
+    return found
 
 
 def own_splits(files: Files) -> Mapping[str, str] | None:

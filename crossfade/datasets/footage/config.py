@@ -84,7 +84,8 @@ class FootageConfig(Section):
         clip_frames: frames per clip; shorter remainders of a shot are left out. Clips are shorter if there would be too
             few otherwise.
         joined_frames: clips to train on that follow each other in a shot are joined, up to this many frames, so that
-            optical flow links them; 0: none are.
+            optical flow links them; 0: none are. With it, footage that fits into `clips` is kept whole, and so is a
+            video without any clip.
         clips: the largest number of clips that are kept, evenly spaced over all clips that were found.
         height: larger frames are reduced to this height, pixels.
         validation: share of the clips that form the split "val", the last ones; they are never trained on.

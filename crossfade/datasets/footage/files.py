@@ -9,13 +9,15 @@ from typing import Any
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import expanded
+from crossfade.data.manifest import Origin
 from crossfade.datasets.footage.config import FootageConfig, input_paths
 from crossfade.media.folders import files_with_suffix, is_hidden, real_path
 from crossfade.media.images import HEIC_SUFFIXES, IMAGE_SUFFIXES
 from crossfade.media.video.addresses import is_address, shown
 from crossfade.media.video.contents import MASKS, Contents, named_views
 from crossfade.media.video.folder import frame_files
-from crossfade.media.video.reader import VIDEO_SUFFIXES, FrameSource, open_frames
+from crossfade.media.video.identity import content_id
+from crossfade.media.video.reader import VIDEO_SUFFIXES, FolderFrames, FrameSource, open_frames
 from crossfade.media.video.tracks import BAG_SUFFIXES, file_of, is_bag_folder, split_pattern, split_track, with_track
 
 
@@ -58,6 +60,12 @@ def open_videos(patterns: Sequence[str]) -> tuple[dict[Path, FrameSource], list[
         raise next(iter(errors.values()))
     notes = [f"left out a {'photo' if _is_picture(path) else 'video'}: {error}" for path, error in errors.items()]
     return found, notes + left
+
+
+def origin_of(path: Path, source: FrameSource) -> Origin:
+    """Identify what `open_videos` has opened; a folder by its first frame, as when its images are read in place."""
+    first = source.files[0] if isinstance(source, FolderFrames) else path
+    return Origin(content_id(first) if source.is_video else "", title=path.name)
 
 
 def listing(raw: Mapping[str, Any]) -> str:

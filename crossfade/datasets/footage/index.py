@@ -22,16 +22,15 @@ from crossfade.core.files import jpeg_bytes, png_bytes, write_json, write_zip
 from crossfade.core.progress import ProgressBar
 from crossfade.core.spacing import evenly_spaced, spread_evenly
 from crossfade.data.labels_apart import APART, save_apart
-from crossfade.data.manifest import UNLABELED, Frame, Manifest, Video
+from crossfade.data.manifest import UNLABELED, Frame, Manifest, Origin, Video
 from crossfade.datasets.footage.config import FootageConfig, input_paths
-from crossfade.datasets.footage.files import open_videos
+from crossfade.datasets.footage.files import open_videos, origin_of
 from crossfade.datasets.footage.labels import (
     MIN_CLIP_FRAMES,
     LabeledClip,
     by_video,
     check_apart,
     check_classes,
-    describe_near,
     match_footage,
     merge_clips,
     plan_clips,
@@ -45,7 +44,7 @@ from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Matches, counted
 from crossfade.labels.subset import describe_scored_labels
 from crossfade.media.images import is_photo
-from crossfade.media.video.reader import FrameSource
+from crossfade.media.video.reader import FolderFrames, FrameSource
 
 SELECTION = "selection.json"
 """File beside the manifest with sentences about what was read, kept and left out."""
@@ -91,11 +90,20 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1, *, score_all:
     sentences += [note for source in sources for note in source.notes]
     for sentence in sentences:
         print(f"{folder.name}: {sentence}")
+    origins = [origin_of(*each) for each in footage.items()]
+
+    def placed(clip: Video, v: int) -> Video:
+        source, origin = sources[v], origins[v]
+        if isinstance(source, FolderFrames) and surveys[v].are_photos:
+            origin = Origin("", title=source.files[round(clip.frames[0].time * config.rate)].name)
+        return replace(clip, origin=origin)
+
     labeled: list[Labeled] = []
     ids = UNLABELED
     some = config.labels or config.train_labels
     if some is not None:
         labeled, ids = _write_labeled_clips(folder, config, read_table(some.table), footage, surveys, score_all)
+    labeled = [replace(clip, video=placed(clip.video, clip.source)) for clip in labeled]
     apart, labeled = [clip for clip in labeled if clip.is_apart], [clip for clip in labeled if not clip.is_apart]
     least = 1 if any(clip.video.split == "val" for clip in labeled) else 2
     found = _find_unlabeled_clips(config, surveys, labeled, score_all)
@@ -118,7 +126,7 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1, *, score_all:
         for v, source in enumerate(sources):
             wanted = [(stretch, split) for stretch, split in stored if stretch.video == v]
             for video in _write_stretches(source, surveys[v], wanted, config, folder):
-                kept.append(replace(video, batch=config.batch_of(v)))
+                kept.append(replace(placed(video, v), batch=config.batch_of(v)))
                 same += _same_frames(video, [clip.video for clip in apart if clip.source == v], config.rate)
                 bar.advance()
     if apart:
@@ -157,7 +165,7 @@ def _describe_found(surveys: Sequence[Survey], found: Sequence[Stretch], rate: f
     if photos == len(found):
         return f"found {counted(photos, 'photo')}"
     usable, sampled = sum(s.count for s in found) - photos, sum(len(s.times) for s in surveys) - photos
-    videos = sum(s.new_scene is None or not s.new_scene[1:].all() for s in surveys)
+    videos = sum(not s.are_photos for s in surveys)
     skipping = f", at {rate:g} a second" if any((np.diff(s.indices) > 1).any() for s in surveys) else ""
     return (
         f"read {sampled} frames of {counted(videos, 'video')}{skipping}, found {counted(len(found) - photos, 'clip')} "
@@ -235,7 +243,13 @@ def _find_unlabeled_clips(
 
     If that loses most of them to `score_all`, they only avoid the labeled frames themselves.
     """
-    found = [stretch for v, survey in enumerate(surveys) for stretch in find_stretches(v, survey, config)]
+    found, lengths = [], Counter[int]()
+    for v, survey in enumerate(surveys):
+        lengths[config.batch_of(v)] += len(survey.times)
+    for v, survey in enumerate(surveys):
+        usual = find_stretches(v, survey, config)
+        is_short = lengths[config.batch_of(v)] <= config.clips * config.clip_frames or not usual
+        found += find_stretches(v, survey, config, whole=True) if config.joined_frames and is_short else usual
     apart = [stretch for stretch in found if not any(clip.overlaps(stretch, surveys) for clip in labeled)]
     if not score_all or 2 * len(apart) >= len(found):
         return apart
@@ -371,11 +385,8 @@ def _plan_labeled(
         starts = np.flatnonzero(shot_starts(surveys[v], config))
         cuts = [(int(sampled[k - 1]) if k else -1, int(sampled[k])) for k in starts]
         taken = [plan for plan in scored if plan.video == v]
-        photos = [plan for plan in taken if len(plan.indices) == 1]  # their neighbors show something else
-        check_apart(known, photos)
-        filmed = {k: file for plan in taken if len(plan.indices) > 1 for k, file in plan.labels.items()}
-        for warning in describe_near(known, filmed, sources[v].rate or config.rate):
-            print(warning)
+        rate = None if surveys[v].are_photos else sources[v].rate or config.rate
+        check_apart(known, {k: file for plan in taken for k, file in plan.labels.items()}, rate)
         cuts += [(plan.indices[0] - 1, plan.indices[-1] + 1) for plan in taken]
         own = plan_clips(v, known, step, config.clip_frames, cuts)
         single = sorted(known.keys() - {k for plan in own for k in plan.labels})

@@ -11,7 +11,7 @@ from crossfade.core.errors import UserError
 from crossfade.core.progress import ProgressBar
 from crossfade.data.manifest import Manifest
 from crossfade.datasets.footage.config import FootageConfig
-from crossfade.datasets.footage.files import open_videos
+from crossfade.datasets.footage.files import open_videos, origin_of
 from crossfade.datasets.footage.index import shrink, write_clip
 from crossfade.datasets.footage.labels import match_footage
 from crossfade.labels.classes.id_table import read_table
@@ -36,10 +36,12 @@ def keep_labeled_frames(config: FootageConfig, folder: Path, most: int | None) -
     with ProgressBar(f"writing frames of {folder.name}", len(places)) as bar:
         for v, own in groupby(places, lambda place: place[0]):
             wanted = {k: matches.labels[v, k] for _, k in own}
-            for k, _, frame in sources[v].picked({*wanted}):
+            origin, rate = origin_of([*footage][v], sources[v]), sources[v].rate or config.rate
+            for k, seconds, frame in sources[v].picked({*wanted}):
                 ids, image = reader.read(wanted.pop(k).path, sources[v].size_of(k)), shrink(frame, config.height)
                 ids = cv2.resize(ids, image.shape[1::-1], interpolation=cv2.INTER_NEAREST_EXACT)
-                kept.append(write_clip(folder, "train", f"{v:03d}-labeled-{k:06d}", [image], np.zeros(1), {0: ids}))
+                clip = write_clip(folder, "train", f"{v:03d}-labeled-{k:06d}", [image], np.zeros(1), {0: ids})
+                kept.append(replace(clip, origin=origin._replace(start=seconds or k / rate)))
                 bar.advance()
             for k, label in wanted.items():
                 raise UserError(f"{label.title} labels frame {k}, which its video does not have: rename it")

@@ -14,6 +14,7 @@ import numpy as np
 from crossfade.core.errors import UserError
 from crossfade.core.files import expanded
 from crossfade.data.label_space import LabelSpace
+from crossfade.data.leaks import NEAR_SECONDS, is_near
 from crossfade.datasets.footage.config import EarlierLabels, FootageConfig, FootageLabels
 from crossfade.labels.assignment.by_name import assign_by_name
 from crossfade.labels.assignment.frames import Frames, Place
@@ -23,7 +24,7 @@ from crossfade.labels.batches import in_batch
 from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES
 from crossfade.labels.classes.id_table import read_table
 from crossfade.labels.files.kinds import label_pictures
-from crossfade.labels.matches import Batch, Label, Matches, counted, label_count, left_out, short
+from crossfade.labels.matches import Batch, Label, Matches, label_count, left_out, short
 from crossfade.media.video.reader import FolderFrames, FrameSource
 
 MAX_CLIP_FACTOR = 5
@@ -31,9 +32,6 @@ MAX_CLIP_FACTOR = 5
 
 MIN_CLIP_FRAMES = 3
 """Minimum number of frames per clip, which allows optical flow over distances of one and two frames."""
-
-NEAR_SECONDS = 0.5
-"""Frames that are less than this apart show nearly the same picture."""
 
 
 @dataclass(frozen=True)
@@ -118,33 +116,19 @@ def find_labels(labels: FootageLabels, paths: Sequence[Path], sources: Sequence[
     return by_video(match_footage(labels, paths, sources), len(sources))
 
 
-def check_apart(labels: Mapping[int, Path], scored: Sequence[LabeledClip]) -> None:
-    """Raise a UserError if a training label falls inside an evaluation clip, which would leak it into the score.
+def check_apart(trained: Mapping[int, Path], scored: Mapping[int, Path], rate: float | None) -> None:
+    """Refuse at once, and by its name, a label to train on that the stage `index` would find to leak.
 
-    Both arguments refer to one video: `labels` is {frame index: PNG} of its `train_labels`, and `scored` holds the
-    clips around its evaluation `labels`.
+    Both arguments are {frame index: label} of one video; photos have no `rate`.
     """
-    for k, file in labels.items():
-        for clip in scored:
-            if clip.indices[0] <= k <= clip.indices[-1]:
-                near = min(clip.labels, key=lambda other: abs(other - k))
-                raise UserError(
-                    f"{file} of train_labels would be trained on, and {clip.labels[near]} of labels, which is scored, "
-                    f"shows {'the same frame' if near == k else 'nearly the same picture'}: remove one of them"
-                )
-
-
-def is_near(seconds: float, scored: Iterable[float]) -> bool:
-    """Return whether training on the frame at a time would flatter the score of frames of its video at other times."""
-    return any(abs(seconds - each) < NEAR_SECONDS for each in scored)
-
-
-def describe_near(trained: Mapping[int, Path], scored: Mapping[int, Path], rate: float) -> list[str]:
-    """Warn of one video's labels to train on that are near scored ones; UserError if a frame has both."""
-    check_apart(trained, [LabeledClip(0, (k,), {k: file}) for k, file in scored.items()])
-    near = [file for k, file in trained.items() if is_near(k / rate, (each / rate for each in scored))]
-    effect = f"within {NEAR_SECONDS:g} s of a scored frame, which flatters the score"
-    return [f"warning: training on {counted(len(near), 'label')}, first {short(near[0])}, {effect}"] if near else []
+    for k, file in trained.items():
+        near = min(scored, key=lambda other: abs(other - k), default=None)
+        if near == k or (near is not None and rate is not None and is_near(k / rate, [near / rate])):
+            shows = "the same frame" if near == k else f"a frame less than {NEAR_SECONDS:g} s from it"
+            raise UserError(
+                f"{short(file)} would be trained on, and {short(scored[near])}, which is scored, shows {shows}: remove "
+                "one of them"
+            )
 
 
 def plan_clips(

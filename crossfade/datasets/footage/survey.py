@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from itertools import pairwise
 
 import cv2
 import numpy as np
@@ -9,7 +10,6 @@ import numpy as np
 from crossfade.core.spacing import spread_evenly
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES
-from crossfade.datasets.footage.order import Order
 from crossfade.media.video.reader import FrameSource
 
 THUMBNAIL = (64, 36)
@@ -49,6 +49,11 @@ class Survey:
     motion: np.ndarray
     new_scene: np.ndarray | None = None
 
+    @property
+    def are_photos(self) -> bool:
+        """Whether no picture continues the one before."""
+        return self.new_scene is not None and bool(self.new_scene[1:].all())
+
 
 @dataclass(frozen=True)
 class Stretch:
@@ -68,7 +73,6 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
     times: list[float] = []
     change: list[float] = []
     spots: list[float] = []
-    order = Order()
     before: np.ndarray | None = None
     for index, seconds, frame in source.sampled(rate):
         small = cv2.resize(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY), THUMBNAIL, interpolation=cv2.INTER_AREA)
@@ -76,8 +80,6 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
         difference = np.zeros_like(now) if before is None else now - before
         change.append(float(np.abs(difference).mean()))
         spots.append(float(np.abs(cv2.blur(difference, (3, 3))).max()))
-        if source.rate is None:
-            order.add(now)
         progress(seconds - times[-1] if times else 0.0)
         indices.append(index)
         times.append(seconds)
@@ -88,15 +90,16 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
     new_scene = None
     if source.rate is None:
         are_few = len(indices) < 2 * MIN_CLIP_FRAMES  # for a clip to train on, and one to hold out
-        are_photos = source.are_photos or are_few or order.is_arbitrary(MIN_CUT_CHANGE)
+        are_photos = are_few or not source.is_video
         new_scene = np.array([k > 0 and (are_photos or source.size_of(k) != source.size_of(k - 1)) for k in indices])
     return Survey(np.array(indices), np.array(times), np.array(change), motion, new_scene)
 
 
-def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[Stretch]:
+def find_stretches(video: int, survey: Survey, config: FootageConfig, whole: bool = False) -> list[Stretch]:
     """Divide a video into clips of `clip_frames` frames without a cut: those with motion, or a few of a still shot.
 
     A photo is a clip of one frame. So is each picture of a folder's shortest shots, which are often its rarest scenes.
+    If the video is kept `whole`, the last clip of each shot takes the remainder, however short the shot is.
     """
     # With the median, one repeated frame does not end a clip.
     moving = _running_median(survey.motion, round(config.rate) | 1) >= MIN_MOTION
@@ -105,9 +108,13 @@ def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[St
     def clips_of(frames: np.ndarray) -> list[int]:
         return list(frames[::length][: len(frames) // length].tolist())
 
-    for shot in np.split(np.arange(len(moving)), np.flatnonzero(shot_starts(survey, config))):
+    for shot in filter(len, np.split(np.arange(len(moving)), np.flatnonzero(shot_starts(survey, config)))):
         if survey.new_scene is not None and len(shot) < min(length, 2 * MIN_CLIP_FRAMES):
             found += [Stretch(video, k, 1) for k in shot.tolist()]
+            continue
+        if whole:
+            starts = [*(clips_of(shot) or shot[:1].tolist()), int(shot[-1]) + 1]
+            found += [Stretch(video, start, end - start) for start, end in pairwise(starts)]
             continue
         parts = np.split(shot, 1 + np.flatnonzero(np.diff(moving[shot])))
         with_motion = [start for part in parts if moving[part].all() for start in clips_of(part)]

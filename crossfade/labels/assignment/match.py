@@ -20,6 +20,7 @@ from crossfade.labels.exports.annotations import ROBOFLOW_ENDING
 from crossfade.labels.exports.tree import PictureFile, without_suffix
 from crossfade.labels.exports.voc import ALL_IS_LABELED, is_mask
 from crossfade.labels.files.paths import Picture, describe
+from crossfade.labels.files.versions import one_version
 from crossfade.labels.matches import Label, Matches, annotation_title, counted, short
 
 Assign = Callable[[Sequence[Picture]], Mapping[Place, str]]
@@ -44,6 +45,7 @@ def match_at(
         required: whether labels that cannot be used are an error. Otherwise they are left out with a note.
         is_finished: as in `read_annotations`.
     """
+    pictures, others = one_version(place, pictures, table)
     named, problem = _by_name(assign, pictures)
     classes = dict(table.listed.ids()) if table and table.listed else None
     try:
@@ -56,7 +58,7 @@ def match_at(
         labels = {picture: Label(place / picture.path) for picture in pictures}
         found = _match(place, labels, named, problem, drawn_on, frames)
         warnings = [f"warning: {ALL_IS_LABELED}" for each in [*found.labels.values()][:1] if is_mask(each.path)]
-        return Matches(with_own_lists(found.labels, place), [*found.notes, *warnings])
+        return Matches(with_own_lists(found.labels, place), [*found.notes, *others, *warnings])
     except UserError as error:
         if required:
             raise

@@ -8,7 +8,9 @@ from typing import NamedTuple
 import numpy as np
 
 from crossfade.core.errors import UserError
+from crossfade.core.spacing import spread_irregularly
 from crossfade.core.validation import validated
+from crossfade.core.yaml_files import read_text
 from crossfade.data.label_space import NO_CLASS
 from crossfade.data.rest import BACKGROUND, is_background, rest_name
 from crossfade.data.spelling import plain
@@ -17,6 +19,9 @@ from crossfade.labels.exports import EXPORTS, Annotations, read_annotations
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import short
 from crossfade.labels.overview import MAX_UNANNOTATED_SHARE, Example, read_examples, share_without_class
+
+HEADER_CHECK_LABELS = 200
+"""The last id of a list is looked for in so many labels."""
 
 
 class SourceClasses(NamedTuple):
@@ -51,7 +56,27 @@ def source_classes(
         raise UserError(
             f"no file in {places[-1]} lists the classes: give a file with one class per line with --classes"
         )
-    return SourceClasses(read_classes(file), file)
+    listed = read_classes(file)
+    _check_no_header(listed, file, reader)
+    return SourceClasses(listed, file)
+
+
+def _check_no_header(listed: ClassList, file: Path, reader: LabelReader) -> None:
+    """Raise a UserError if the first line of a list of names may be a header, which would shift all ids by one.
+
+    The labels then never use the last id. That alone is no sign, since a class may be learned from its name.
+    """
+    first, *others = (entry.name for entry in listed.classes)
+    lines = [plain(line) for line in read_text(file).splitlines() if plain(line)]
+    if reader.is_named or len(others) < 2 or lines[0] != plain(first) or rest_name([first, *others]) == first:
+        return
+    is_set_apart = file.suffix.lower() in (".csv", ".tsv") or (not first.islower() and all(map(str.islower, others)))
+    last, sample = max(dict(listed.ids())), spread_irregularly(reader.given, HEADER_CHECK_LABELS)
+    if is_set_apart and not any(read_examples([each], reader)[0].counts[last] for each in sample):
+        raise UserError(
+            f"the first line of {file}, '{first}', may be a header, because no label has the last id, {last}: remove "
+            f"that line, or if it is a class, number all lines, as in `0 {first}`"
+        )
 
 
 def names_classes(reader: LabelReader) -> bool:

@@ -120,6 +120,7 @@ def _read_images(root: Element, file: str, videos: Mapping[str | None, Video], f
     ending = [image for image in root.findall("image")[-3:] if FRAME.fullmatch(image.attrib["name"]) and len(image)]
     if len(ending) == 3 and len({str([shape.attrib for shape in image]) for image in ending}) == 1:
         found.warnings.append("the last frames have the same shapes: if a track was not ended, end it and export again")
+    are_repeated = len({image.attrib["name"] for image in root.iterfind("image")}) < len(root.findall("image"))
     for image in root.iterfind("image"):
         regions = _regions(
             [(shape.attrib["label"], shape) for shape in image if shape.tag != "tag"], found, is_assisted
@@ -127,7 +128,7 @@ def _read_images(root: Element, file: str, videos: Mapping[str | None, Video], f
         name, size = image.attrib["name"], stated_size(image.get("height"), image.get("width"))
         video, number = videos.get(image.get("task_id"), videos.get(None)), FRAME.fullmatch(name)
         if video is None or number is None or not video.name:
-            found.add_image(name, size, regions, file)
+            found.add_image(f"{image.get('subset', '')}/{name}" if are_repeated else name, size, regions, file)
             continue
         # A folder of frames may have the name of the video, unless the numbers are those of the whole project.
         folder = f"task-{image.get('task_id')}" if video.offset else video.name

@@ -8,7 +8,7 @@ import re
 import unicodedata
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatch
 from functools import cache
 from pathlib import Path, PurePosixPath
@@ -41,6 +41,7 @@ class Picture:
         colored: whether its path contains a word such as "color", as color-coded labels do.
         origin: for an annotation in an export, which has no file of its own, how messages name it.
         frame: the name of its video and its index in it, if the export states them.
+        words: those in its path, such as "mask", which tell it from other pictures of its frame.
     """
 
     path: str
@@ -51,6 +52,7 @@ class Picture:
     colored: bool
     origin: str | None = None
     frame: tuple[str, int] | None = None
+    words: str = field(default="", compare=False, repr=False)
 
     @property
     def bare_name(self) -> str:
@@ -66,7 +68,9 @@ def describe(path: str) -> Picture:
     before, name, behind = _split_name(PurePosixPath(file).stem)
     known = [word.lower() for word in re.split(r"[_\-. ]+", f"{words} {before} {behind} {_joined_word(name)}")]
     kind = "other" if any(map(_IS_OTHER, known)) else "label" if any(map(_IS_LABEL, known)) else "image"
-    return Picture(path, split, folder, name, kind, any(word.startswith("colo") for word in known))
+    return Picture(
+        path, split, folder, name, kind, any(word.startswith("colo") for word in known), words=" ".join(known)
+    )
 
 
 def is_named_by_chance(path: str) -> bool:

@@ -182,8 +182,6 @@ class LabelReader:
         photos = f"the EXIF orientation rotates {len(self._exif_orientations)} of {len(self._labels)} labeled photos"
         if turned:
             said.append(f"{photos}; {counted(turned, 'label')} drawn on the unrotated photos had to be rotated, too")
-        elif self._ambiguous and self._follow_stored_pixels is None:
-            said.append(f"{photos}; assumed: the labels show them upright; if they do not, rotate the label images")
         else:
             said.append(f"{photos}, and the labels show them upright")
         return said
@@ -338,13 +336,20 @@ class LabelReader:
         ]
 
     @cached_property
-    def _follow_stored_pixels(self) -> bool | None:
+    def _follow_stored_pixels(self) -> bool:
         def pair(label: Label) -> tuple[np.ndarray, np.ndarray, int]:
             assert label.photo is not None
             photo = read_image(label.photo.parent, label.photo.name)
             return photo, self._decode(label, (photo.shape[0], photo.shape[1])), self._exif_orientations[label]
 
-        return follow_stored_pixels(map(pair, spread_evenly(self._ambiguous, SAMPLED_LABELS)))
+        follow = follow_stored_pixels(map(pair, spread_evenly(self._ambiguous, SAMPLED_LABELS)))
+        if follow is None and self._ambiguous:
+            raise UserError(
+                f"the EXIF orientation turns {self._ambiguous[0].photo}, and neither size nor edges tell whether its "
+                "label is turned too: if the labels show the photos upright, run `mogrify -auto-orient` on the photos, "
+                "and otherwise `mogrify -orient top-left`"
+            )
+        return bool(follow)
 
 
 def _check_size(path: Path, shape: tuple[int, int], size: tuple[int, int]) -> None:

@@ -191,7 +191,7 @@ class OpticalFlowArchive:
     def __init__(self, path: Path) -> None:
         self.path = Path(path)
         self._zip: zipfile.ZipFile | None = None
-        self._owner = 0
+        self._owner = self._first = 0
         try:
             archive = self._open()
             if archive.comment not in (b"", _digest(archive)):  # older archives have none
@@ -212,6 +212,12 @@ class OpticalFlowArchive:
             self.close()
             raise self._damaged_error(error) from error
 
+    def keep(self, first: int, count: int) -> None:
+        """Offer only the pairs among `count` frames from `first` on, which becomes frame 0."""
+        moved = ((i - first, j - first) for i, j in self.pairs)
+        self.pairs = frozenset(pair for pair in moved if min(pair) >= 0 and max(pair) < count)
+        self._first += first
+
     def read(self, i: int, j: int, half: bool = False) -> tuple[NDArray[np.float32], NDArray[np.bool_]]:
         """Read the optical flow i→j, (2, H, W) float32 pixels on frame i's grid, and where it is valid, (H, W) bool.
 
@@ -225,7 +231,7 @@ class OpticalFlowArchive:
             )
         folder, size = ("halves", (self.size[0] // 2, self.size[1] // 2)) if half else ("pairs", self.size)
         try:
-            return unpack(self._open().read(f"{folder}/{i}_{j}"), size)
+            return unpack(self._open().read(f"{folder}/{self._first + i}_{self._first + j}"), size)
         except DAMAGED_ZIP as error:
             raise self._damaged_error(error) from error
 

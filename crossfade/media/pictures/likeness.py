@@ -79,10 +79,15 @@ class Thumbnails:
         """Return the details, flat float32, of the whole picture or of its middle in the proportions of `like`."""
         part = self.gray[middle(self.size, like or self.size)]
         if part.shape not in self._known:
-            small = cv2.resize(part, (THUMBNAIL_SIDE,) * 2, interpolation=cv2.INTER_AREA).astype(np.float32)
-            details = cv2.GaussianBlur(small, (0, 0), FINEST_DETAIL) - cv2.GaussianBlur(small, (0, 0), COARSEST_DETAIL)
-            self._known[part.shape] = details.ravel() / np.sqrt(np.square(details).mean() + NOISE**2)
+            self._known[part.shape] = details_of(part)
         return self._known[part.shape]
+
+
+def details_of(gray: np.ndarray, side: int = THUMBNAIL_SIDE) -> np.ndarray:
+    """Return the details of a gray picture (H, W) in a square thumbnail, flat float32."""
+    small = cv2.resize(gray, (side, side), interpolation=cv2.INTER_AREA).astype(np.float32)
+    details = cv2.GaussianBlur(small, (0, 0), FINEST_DETAIL) - cv2.GaussianBlur(small, (0, 0), COARSEST_DETAIL)
+    return np.asarray(details.ravel() / np.sqrt(np.square(details).mean() + NOISE**2))
 
 
 def compare(copy: Thumbnails, frame: Thumbnails) -> tuple[Likeness, Resizing]:

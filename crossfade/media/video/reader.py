@@ -4,7 +4,7 @@ import logging
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from importlib.util import find_spec
 from itertools import chain
 from pathlib import Path
@@ -30,6 +30,7 @@ from crossfade.media.images import (
     read_image,
     time_taken,
 )
+from crossfade.media.pictures.order import are_frames
 from crossfade.media.video.addresses import is_address, shown
 from crossfade.media.video.conversion import RgbConverter, gray_bits, orientation, upright_size
 from crossfade.media.video.decoding import (
@@ -119,6 +120,17 @@ class FolderFrames(FrameSource):
         pairs = [self.files[k : k + 2] for k in evenly_spaced(len(self.files) - 1, 5)]
         apart = sum(time_taken(one) != time_taken(other) for one, other in pairs)
         self.are_photos = not pairs or 2 * apart > len(pairs)
+
+    @cached_property
+    def is_video(self) -> bool:
+        """See `FrameSource.is_video`."""
+
+        def read(k: int) -> np.ndarray:
+            with suppress(UserError):  # a damaged frame is reported when it is read
+                return read_image(self._folder, self.files[k].name, 4)
+            return np.zeros((1, 1, 3), np.uint8)
+
+        return not self.are_photos and are_frames(read, len(self.files))
 
     def size_of(self, index: int) -> tuple[int, int]:
         """See `FrameSource.size_of`."""

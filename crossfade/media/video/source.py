@@ -57,6 +57,11 @@ class FrameSource(ABC):
         self._said: set[str] = set()
 
     @property
+    def is_video(self) -> bool:
+        """Whether each picture continues the one before, as far as their times or their content show that."""
+        return not self.are_photos
+
+    @property
     def rounding(self) -> float:
         """The seconds by which a frame's time may be too early."""
         return 1e-6

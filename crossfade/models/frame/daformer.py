@@ -18,7 +18,7 @@ class DAFormerConfig(EncoderArguments):
 
     Attributes:
         encoder: mit_b0 … mit_b5, or the timm name of another encoder.
-        pretrained: start from ImageNet weights; there are none for MiT.
+        pretrained: start from ImageNet weights. For MiT, give them as `encoder_weights`, or turn this off.
         channels: width of the head's layers.
         dilations: one branch each; 1 is a 1x1 convolution, any other a separable 3x3 convolution.
         dropout: probability of dropping a channel before the classifier.
@@ -26,7 +26,7 @@ class DAFormerConfig(EncoderArguments):
     """
 
     encoder: str = "mit_b5"
-    pretrained: bool = False
+    pretrained: bool = True
     channels: PositiveInt = 256
     dilations: PositiveInts = (1, 6, 12, 18)
     dropout: Dropout = 0.1

@@ -21,13 +21,13 @@ class SegFormerConfig(EncoderArguments):
 
     Attributes:
         encoder: mit_b0 … mit_b5, or the timm name of another encoder.
-        pretrained: start from ImageNet weights; there are none for MiT.
+        pretrained: start from ImageNet weights. For MiT, give them as `encoder_weights`, or turn this off.
         channels: width of the head; published: 256 for b0 and b1, 768 for the larger ones; 256 for all in DTERN.
         dropout: probability of dropping a channel before the classifier.
     """
 
     encoder: str = "mit_b0"
-    pretrained: bool = False
+    pretrained: bool = True
     channels: PositiveInt = 256
     dropout: Dropout = 0.1
 

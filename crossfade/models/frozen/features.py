@@ -18,6 +18,7 @@ import torch
 from numpy.typing import NDArray
 from torch import Tensor
 
+from crossfade.core.errors import UserError
 from crossfade.core.files import DAMAGED_ZIP, atomic_path, expanded
 from crossfade.data.dataset import frame_to_tensor
 from crossfade.models.frame.frozen_vit import FrozenViT
@@ -120,4 +121,7 @@ def _read(file: Path) -> Tensor | None:
 
 
 def _stored_form(features: Tensor) -> Tensor:
-    return features.to("cpu", torch.float16).contiguous()
+    stored = features.to("cpu", torch.float16).contiguous()
+    if stored.isnan().any():
+        raise UserError("the encoder's features are not finite in this device's 16 bits: set CROSSFADE_FLOAT32=on")
+    return stored

@@ -94,8 +94,8 @@ def adapt_footage(
     The source model's predictions for the first frames, `first_look.png`, and some pseudo-labels,
     `teacher_preview.jpg`, are written before the training. If `out` holds answers of `crossfade review`, the teacher
     learns from them. An earlier result in `out` stays until the new one is complete, and its model is then kept in
-    `models/previous`. Its footage and its labels stay among the inputs, and a call that names neither classes nor a
-    model takes all arguments that it lacks from the last one.
+    `models/previous`. Its footage and its labels stay among the inputs, and a call takes the arguments that it lacks
+    from the last one.
 
     Args:
         runtime: where and how the trainings run.
@@ -186,7 +186,7 @@ def _going_on(out: Path, given: dict[str, Any]) -> tuple[Path | None, dict[str, 
         other = None
     is_new = not is_result(out)
     if other is not None and "classes" in given:
-        last, given = other, with_recorded({name: each for name, each in given.items() if name != "model"}, other, True)
+        last, given = other, with_recorded({name: each for name, each in given.items() if name != "model"}, other)
     else:
         given = with_recorded(given, last := other if other is not None and is_new else out)
     return other if is_new else None, given, recorded_labels(last)

@@ -18,7 +18,9 @@ from crossfade.pipeline.adaptation.layout import WORK, planned_classes
 FILE = "arguments.json"
 """The file in `WORK`."""
 DATA = ("source", "labels", "table")
-"""The arguments that name labels. Like the footage, they stay when a call states its classes or its model again."""
+"""The arguments that name labels."""
+OF_A_MODEL = ("mean", "std", "bgr")
+"""The arguments that describe a model of the user's, and nothing else."""
 
 
 class Arguments(NamedTuple):
@@ -73,8 +75,10 @@ def recorded_arguments(out: Path, partly: bool = False) -> Arguments | None:
     known = read_note(out / WORK / FILE)
     if known is None or (known.get("objects") and not partly):
         return None
-    places = [*(out.resolve() / each for each in known["directories"]), Path.cwd()]  # it may have moved with the result
-    directory = next(filter(Path.is_dir, places)).resolve()
+    absolute, relative = (out.resolve() / each for each in known["directories"])
+    data = [each["place"] for sets in known.get("labels", {}).values() for each in sets]
+    is_copied = bool(data) and all((relative / each).exists() for each in data)  # along with the result
+    directory = next(filter(Path.is_dir, [*[relative] * is_copied, absolute, relative, Path.cwd()])).resolve()
     return Arguments(upgraded_arguments(known["values"]), directory, known.get("objects", ()))
 
 
@@ -111,30 +115,27 @@ def recorded_budget(out: Path) -> str | None:
     return "gpu" if "gpu" in parse(read_text(settings), settings.name).get("presets", ()) else "laptop"
 
 
-def with_recorded(given: Mapping[str, Any], result: Path, as_a_whole: bool = False) -> dict[str, Any]:
+def with_recorded(given: Mapping[str, Any], result: Path) -> dict[str, Any]:
     """Complete the `given` arguments by those of a result's last adaptation, and say which were taken.
 
-    A call that names neither classes nor a model, or that goes on from the result `as_a_whole`, takes all that it
-    lacks. Any other says itself how to train, and takes only the source, `distill` and `memory`. For its labels,
+    Each holds until the user changes it, or names a `model` or `classes` to which it does not belong. For the labels,
     see `recorded_labels`.
     """
     if (arguments := recorded_arguments(result, partly=True)) is None:
         return dict(given)
     known = arguments.from_here()
-    is_silent = not given.keys() & {"classes", "model"}
-    has_source = bool(paths_of(known.get("source"))) or names_streets(known.get("source"))
-    stays = {"distill", "memory"} | ({"source"} if has_source else set())
     left = {"seed", "force", "labels", "table", *given} | ({"minutes"} if "steps" in known else set())
     left |= {"minutes", "steps"} if given.keys() & {"minutes", "steps"} else set()
-    left |= {"model", "mean", "std", "bgr"} if "classes" in given else set()
-    taken = {
-        name: value for name, value in known.items() if name not in left and (is_silent or as_a_whole or name in stays)
-    }
+    if "model" in given and given["model"] != known.get("model"):
+        left |= {"classes", "size", "student", *OF_A_MODEL}
+    elif "classes" in given and "model" not in given:
+        left |= {"model", *OF_A_MODEL}
+    taken = {name: value for name, value in known.items() if name not in left}
     if taken.get("minutes") == DEFAULT_MINUTES:  # every call records it
         del taken["minutes"]
     if taken:
         print(f"as in the last adaptation of {result}: {' '.join(map(_as_option, taken, taken.values()))}", flush=True)
-    if (is_silent or as_a_whole) and "teacher" in arguments.objects and "teacher" not in given:
+    if "teacher" in arguments.objects and "teacher" not in given:
         print(f"assumed: the default teacher, because that of {result} was given as an object in Python", flush=True)
     return taken | dict(given)
 

@@ -88,30 +88,28 @@ def _kept_videos(result: Path) -> list[tuple[str, str | None, int]]:
 
 
 def with_earlier_videos(patterns: Sequence[str], result: Path) -> tuple[list[str], tuple[int, ...]]:
-    """Add the videos that a result's model is from to some patterns, and return these with their `batches`."""
+    """Add the videos that a result's model is from to some patterns, and return these with their `batches`.
+
+    Raises:
+        UserError: one of them is missing, without which the new model would forget what only that one shows.
+    """
     known = read_note(result / WORK / HISTORY)
     if not (earlier := _kept_videos(result) if known is None else known["videos"]):
         return [*patterns], ()
-    named, batch_of, gone = [*open_videos(patterns)[0]], dict[Path, int](), []
+    named, found = [*open_videos(patterns)[0]], dict[Path, int]()
     by_content = {content_id(video): video for video in reversed(named)}
     for former, content, batch in earlier:
         try:
-            path = by_content.get(content or "") or find_video(Path(former), content, result, lambda _: True)
-            batch_of[real_path(path)] = batch
-        except UserError:
-            gone.append(former)
-    if gone:
-        _log.warning(
-            "earlier footage is no longer among the inputs, because it cannot be found: %s, first %s. The new model "
-            "may forget what only that shows: to keep it, stop now, and put it back",
-            counted(len(gone), "video"), gone[0],
-        )  # fmt: skip
-    given = [*map(real_path, named)]
-    if kept := [video for video in batch_of if video not in given]:
+            found[by_content.get(content or "") or find_video(Path(former), content, result, lambda _: True)] = batch
+        except UserError as error:
+            raise UserError(f"{error}; a new --out starts without it") from error
+    # A link keeps its own name, by which labels refer to it.
+    batch_of, given = {real_path(video): batch for video, batch in found.items()}, [*map(real_path, named)]
+    if kept := [video.absolute() for video in found if real_path(video) not in given]:
         said = f"the earlier footage of {result} stays among the inputs: {counted(len(kept), 'video')}, first {kept[0]}"
         print(f"{said}; a new --out starts without it", flush=True)
     new = max(batch_of.values(), default=-1) + 1
-    batches = tuple(batch_of.get(video, new) for video in (*given, *kept))
+    batches = tuple(batch_of.get(real_path(video), new) for video in (*given, *kept))
     return [*patterns, *map(str, kept)], batches if any(batches) else ()
 
 

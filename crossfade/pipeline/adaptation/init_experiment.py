@@ -28,7 +28,9 @@ from crossfade.datasets.own_lists import describe_other_list
 from crossfade.datasets.source_folder import source_config
 from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
 from crossfade.evaluation.report.comparison import ORACLE
+from crossfade.labels.classes.id_table import is_file_table
 from crossfade.labels.classes.source_classes import source_classes
+from crossfade.labels.files.versions import NoClassListError
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import short
 from crossfade.labels.overview import (
@@ -94,7 +96,11 @@ def plan_experiment(
     Raises:
         UserError: something is missing, or labels and classes do not fit.
     """
-    known = inspect_domain("source", source)
+    try:
+        known = inspect_domain("source", source)
+    except UserError as error:
+        source = _with_list(source, classes, error)
+        known = inspect_domain("source", source)
     if known.reader is None:
         reasons = "".join(f" ({note})" for note in known.notes[1:])
         raise UserError(
@@ -106,7 +112,10 @@ def plan_experiment(
     own = listed.label_space(OWN)
     # Outside of a street, its synonyms would hide a name that the list lacks in a class such as `ground`.
     strict = own if len(own.classes) > 1 else start.space  # a single class has got a background
-    target, parts = inspect_target(target, source, strict)
+    try:
+        target, parts = inspect_target(target, source, strict)
+    except UserError as error:
+        target, parts = inspect_target(_with_list(target, file, error), source, strict)
     also = target_synonyms(target, strict, file)
     space = start.space.with_names(also)
     checked = space if TOWNS.fits(space) else strict.with_names(also)
@@ -171,6 +180,13 @@ def plan_experiment(
     )
     street_space = space if TOWNS.fits(space) else None
     return Experiment(plan, said, sheet, street_space, (known.examples, known.reader), assumed)
+
+
+def _with_list(side: Side, classes: Path | None, error: UserError) -> Side:
+    """Let a domain be read by a list of classes if an error asks for one; raise any other error again."""
+    if classes is None or not is_file_table(str(classes)) or not isinstance(error.__cause__ or error, NoClassListError):
+        raise error
+    return replace(side, table=str(classes))
 
 
 def _target_folder(target: Side, found: DomainSummary, on_gpu: bool) -> tuple[OwnFolderConfig, Sequence[FrameSource]]:

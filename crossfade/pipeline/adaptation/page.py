@@ -127,13 +127,13 @@ def write_before_after(
         {name: tuple(after.colors[k].tolist()) for k, name in enumerate(after.classes) if k != rest},
         flicker.shares(),
         before is not None,
-        smoothed=not source.are_photos,
+        smoothed=source.is_video,
     )
 
 
 def _predictions(source: FrameSource, model: Model, device: str | None, count: int) -> Iterator[Prediction]:
     """Segment the first `count` frames that are shown of a video."""
-    model = model.without_memory().with_steady(False) if source.are_photos else model
+    model = model if source.is_video else model.without_memory().with_steady(False)
     return segment(model, (frame for _, _, frame in islice(source.sampled(_shown_rate(source)), count)), device)
 
 

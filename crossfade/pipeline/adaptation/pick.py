@@ -27,13 +27,13 @@ from crossfade.core.steps import find_damage, inputs_of
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_names, load_label_space, usual_colors
 from crossfade.data.labels_apart import labeled_elsewhere
+from crossfade.data.leaks import is_near
 from crossfade.data.manifest import Manifest, Video
 from crossfade.data.manifest_io import read_about
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import find_files, footage_of
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import open_videos
-from crossfade.datasets.footage.labels import is_near
 from crossfade.inference.averaging import ONCE
 from crossfade.labels.classes.synonyms import with_synonyms
 from crossfade.labels.exports.tasks import IMAGES, write_tasks

@@ -7,7 +7,7 @@ file and nothing else.
 import json
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import reduce
 from pathlib import Path
 from typing import Any
@@ -18,6 +18,7 @@ from torch import nn
 from crossfade.core.errors import UserError, error_context, unknown_name
 from crossfade.core.yaml_files import dump, parse, read_text
 from crossfade.data.dataset import fitted_size
+from crossfade.data.flips import ordered_classes
 from crossfade.data.label_space import OWN
 from crossfade.data.rest import rest_class
 from crossfade.datasets.footage.config import FootageConfig
@@ -111,6 +112,9 @@ def make_plan(given: Given) -> Plan:
     values["source"] = {"frames": SOURCE_FRAMES_PER_TARGET * values["teacher"]["frames"]}
     usual = fitted_size(given.shape, values["size"])
     reasons = fit_sizes(values, given)
+    if given.flip is None and (sided := ordered_classes(given.source_labels, given.start.space.classes)):
+        given = replace(given, flip=False)
+        reasons = [*reasons, "no frame is flipped, because the source always has {} to the left of {}".format(*sided)]
     values["network"], values["teacher"] = _network(values, given), _teacher(values["teacher"], given)
     check_teachable(values["teacher"], given)
     factor = _fit_steps(values, given)

@@ -3,7 +3,8 @@
 
 always:
   size: [480, 640]     # height, width; fitted to the footage's aspect ratio
-  footage: {clips: 150, clip_frames: 4, height: 480, validation: 0.08, validation_of_each: true}   # many short clips
+  footage:             # many short clips; those of short footage are joined, because votes and labels travel within one
+    {clips: 150, clip_frames: 4, joined_frames: 48, height: 480, validation: 0.08, validation_of_each: true}
   optical_flow: {estimator: dis, preset: medium, spans: [1]}
   streets:             # the source `rendered-streets`: one frame of every street, without optical flow
     {kind: street, look: varied, size: [384, 512], rate: 0.7, seed: 1, splits: {train: {videos: 48, frames: 1}}, spans: []}
@@ -20,7 +21,6 @@ recipes:
     street_model: street-dinov2
     adapted: {preset: tuned_mean_teacher}
     control: {preset: tuned_source}
-    footage: {joined_frames: 48}   # votes and labels travel within a clip
     teacher:
       propagate: null  # as far as the optical flow carries them
       rules: {patch_weight: 1.0}   # where regions fail, the detail branch draws the outlines

@@ -45,6 +45,8 @@ class FrameTables:
                     self.files[file], self._of[owner] = table, file
         if len(self.files) < min(2, len(stems)) or not self._of.keys() & stems:  # one table may be the list of all
             self.files, self._of = {}, {}
+        meant = _innermost({name: file for file, table in self.files.items() for name in table.values()})
+        self.files = {file: {key: meant[name] for key, name in own.items()} for file, own in self.files.items()}
 
     @cached_property
     def names(self) -> list[str]:
@@ -100,8 +102,29 @@ def with_other_frames(entries: Sequence[Entry], file: Path) -> Sequence[Entry]:
     if not file.match(_ISAAC):
         return entries
     own = [entry | {"id": None} if (entry.get("id") or 0) > IGNORE else entry for entry in entries]
-    tables = (read_frame_table(other) or {} for other in sorted(file.parent.glob(_ISAAC)))
-    return [*own, *({"name": name, "id": None} for name in dict.fromkeys(n for each in tables for n in each.values()))]
+    tables = {other: read_frame_table(other) or {} for other in sorted(file.parent.glob(_ISAAC))}
+    meant = _innermost({name: other for other, table in tables.items() for name in table.values()})
+    own = [entry | {"name": meant.get(entry["name"], entry["name"])} for entry in own]
+    return [*own, *({"name": name, "id": None} for name in dict.fromkeys(meant.values()))]
+
+
+def _innermost(names: Mapping[str, Path]) -> dict[str, str]:
+    """Map each name, given with a table that has it, to its class.
+
+    Replicator writes "tray,washer" for a washer that inherits the label of its tray, in no telling order. The tray also
+    occurs without the washer.
+    """
+    parts = {name: {*re.split(r",(?! )", name)} for name in names}
+    meant = {}
+    for name, own in parts.items():
+        inner, *others = own.difference(*(each for each in parts.values() if each < own)) or {""}
+        if others or not inner:
+            raise UserError(
+                f"{names[name]} gives an object the labels '{name}', and does not say which is its own: replace that "
+                "text by one of them in all tables, or take the label off the parent in the scene"
+            )
+        meant[name] = inner
+    return meant
 
 
 def _series(stem: Path) -> Path:

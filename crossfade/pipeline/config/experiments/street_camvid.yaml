@@ -4,7 +4,7 @@
 seeds: [0]
 
 pairs:
-  street_camvid: {source: street_varied, target: camvid, label_space: camvid11, size: [480, 640], adapt_on: [train, val]}
+  street_camvid: {source: street_varied, target: camvid, label_space: camvid11, size: [480, 640]}
 
 data_sets:
   street_varied:       # two frames of every street, ten meters apart, so that no two are alike
