@@ -391,6 +391,7 @@ class _AdaptOptions(TypedDict, total=False):
     flip: bool | None
     distill: bool | None
     memory: bool | None
+    test: str | Path | None
 
 
 @overload
@@ -432,6 +433,7 @@ def adapt(
     flip: bool | None = None,
     distill: bool | None = None,
     memory: bool | None = None,
+    test: str | Path | None = None,
 ) -> AdaptedModel[Any]:
     """Adapt a model to unlabeled videos and estimate whether that made it better, or make one from class names.
 
@@ -469,6 +471,7 @@ def adapt(
         distill: also train a small, fast network on the adapted model's masks, into `models/distilled` of `out`; None:
             as in the last adaptation there.
         memory: the same for `models/memory`, a student on DINOv2 that reuses earlier frames of a video.
+        test: a folder of labeled pictures or clips, which are only scored; None: as in the last adaptation there.
 
     Returns:
         The model with new weights, and a report. A new student is a `Model`, also if a module was given.
@@ -506,7 +509,7 @@ def adapt(
         paths, expanded(out), minutes, seed, Runtime(device=device), force=force, model=start,
         steps=steps, teacher=teacher, source=source, labels=labels,
         model_options=given if start is None else None, table=None if table is None else str(table), student=student,
-        budget=budget, flip=flip, distill=distill, memory=memory,
+        budget=budget, flip=flip, distill=distill, memory=memory, test=test,
     )  # fmt: skip
     frame = report.loaded.network.frame
     is_module = isinstance(model, nn.Module) and isinstance(frame, OwnModel)

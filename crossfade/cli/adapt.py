@@ -62,6 +62,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="PATH",
         help="label images or an export for some frames; they join the earlier ones, which none drops",
     )
+    parser.add_argument(
+        "--test", type=a_path, metavar="DIR", help="labeled images or clips that are only scored, or none"
+    )
     parser.add_argument("--table", help="the label mapping: a class list or a built-in name; default: the model's ids")
     parser.add_argument(
         "--flip", action=argparse.BooleanOptionalAction, help="mirror frames; default: unless classes are left or right"
@@ -101,6 +104,7 @@ def main(options: argparse.Namespace) -> int:
         flip=options.flip,
         distill=options.distill,
         memory=options.memory,
+        test=options.test,
     )
     print_result(result)
     return 0
@@ -113,13 +117,13 @@ def print_result(result: "Adapted") -> None:
     from crossfade.pipeline.adaptation.layout import model_folder
     from crossfade.pipeline.adaptation.report import Report
 
-    findings = Report.read(result.model).findings
+    report = Report.read(result.model)
+    findings = report.findings
     for line in columns([("percent", *findings.header), *findings.rows()]):
         print(f"  {line}")
     print(f"The report explains each row, and has each class's area in {counted(findings.frames, 'held-out frame')}.")
     for sentence in findings.warnings(result.model):
         print(sentence)
-    print(result.summary)
     if result.tradeoff is not None:
         print(*result.tradeoff.sentences(), sep="\n")
     print(f"model:         {result.model}")
@@ -134,3 +138,4 @@ def print_result(result: "Adapted") -> None:
     print(f"correct it:    crossfade review {quote(str(result.model))}")
     print(f"label frames:  crossfade pick {quote(str(result.model))} --frames 4 --out picked   (then adapt --labels)")
     print(f"use it:        crossfade predict VIDEO --model {quote(str(result.model))} --out overlay.mp4")
+    print("", *(sentence.replace("`", "") for sentence in report.scored), result.summary, sep="\n")

@@ -1,13 +1,21 @@
-"""`crossfade doctor`: check the device, the data and recipes of pairs, and whether DVC can start."""
+"""`crossfade doctor`: check an installation, or in a project the device, the data, the recipes and DVC."""
 
 import argparse
+import shutil
+from importlib import import_module
 from pathlib import Path
 
 from crossfade.cli.options import a_path
-from crossfade.core.errors import UserError
+from crossfade.core.errors import UserError, first_line
 from crossfade.core.files import read_json, write_png
 from crossfade.core.outputs import check_file
 
+PACKAGES = {
+    "": ("torch", "torchvision", "timm", "kornia", "cv2", "av", "sklearn", "transformers"),
+    "pipeline": ("dvc", "prefect", "mlflow"),
+    "onnx": ("onnxruntime",),
+}
+"""The packages that crossfade needs, and those of its usual extras."""
 DECODED_FRAMES = 200
 """Number of frames of each domain that are decoded without --all."""
 
@@ -26,10 +34,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Print problems and their solutions, and write a preview image of the data; return 1 if there are errors."""
-    from crossfade.pipeline.config.schema import read_params
+    from crossfade.pipeline.config.schema import FILE, read_params
     from crossfade.pipeline.doctor import examine
     from crossfade.pipeline.workspace import Workspace
 
+    if not FILE.is_file() and options.pair is None:
+        errors = _check_device() + _check_installation()
+        print(f"the installation: {errors or 'no'} error{'s' * (errors != 1)}; in a project, its data are checked too")
+        return 1 if errors else 0
     params = read_params()
     pairs = [options.pair] if options.pair else list(params.pairs)
     _check_sheet(options.sheet, len(pairs))
@@ -69,6 +81,30 @@ def _check_device() -> int:
         print(f"error: {error}")
         return 1
     return 0
+
+
+def _check_installation() -> int:
+    """Print which packages, programs and weights there are; return the number of those that do not work."""
+    from crossfade.models.hub import REVISIONS, cached_files
+
+    errors = 0
+    for extra, names in PACKAGES.items():
+        found = []
+        for name in names:
+            try:
+                found.append(f"{name} {getattr(import_module(name), '__version__', 'is there')}")
+            except Exception as error:  # a broken package can raise anything
+                is_absent = bool(extra) and isinstance(error, ModuleNotFoundError) and error.name == name
+                errors += not is_absent
+                how = f"pip install 'crossfade[{extra}]'" if is_absent else "install it again"
+                print(f"{'note' if is_absent else 'error'}: {name} cannot be imported ({first_line(error)}): {how}")
+        print(f"{extra or 'packages'}: {', '.join(found) or 'none'}")
+    if shutil.which("git") is None:
+        print("error: there is no git, which a project needs: install it")
+        errors += 1
+    cached = [name for name in REVISIONS if cached_files(name, ["model.safetensors"])]
+    print(f"downloaded: {', '.join(cached) or 'no weights'}; a training downloads what it lacks")
+    return errors
 
 
 def _check_dvc() -> int:

@@ -41,6 +41,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     own.add_argument(
         "--target-labels", type=a_path, action=Single, metavar="PATH", help="the same for the target, or none"
     )
+    own.add_argument("--test", type=a_path, action=Single, metavar="DIR", help="labeled images or clips, only scored")
     own.add_argument(
         "--labels", type=a_path, action=Single, metavar="PATH", help="labels of a few target frames to train on"
     )
@@ -113,7 +114,7 @@ def _plan(options: argparse.Namespace) -> "Experiment":
         raise UserError(f"--source names no folder: give one, or for {STREETS} alone, --experiment footage")
     first, *more = folders.values()
     source = Side(first, options.source_labels, more_roots=more)
-    target = Side(options.target, labels, options.target_classes, options.labels)
+    target = Side(options.target, labels, options.target_classes, options.labels, test=options.test)
     extras = {"distill": options.distill, "memory": options.memory, "streets": names_streets(options.source)}
     others = [*dict.fromkeys([STCL] * (not options.lean) + (options.recipe or []))]
     own = plan_experiment(source, target, options.classes, options.budget or BUDGETS[0], others, **extras)
@@ -129,7 +130,7 @@ def _uses_own_data(options: argparse.Namespace) -> bool:
     from crossfade.pipeline.config.experiments import DEFAULT
 
     keys = ("source", "target", "classes", "source_labels", "target_labels", "target_classes", "labels", "budget")
-    given = any(getattr(options, key) for key in (*keys, "lean", "recipe", "distill", "memory"))
+    given = any(getattr(options, key) for key in (*keys, "test", "lean", "recipe", "distill", "memory"))
     if options.result is not None and (given or options.experiment != DEFAULT):
         raise UserError(
             "--from takes all from the result: leave out the other options, and edit params.yaml afterwards"

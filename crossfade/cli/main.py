@@ -44,7 +44,7 @@ VERBS = {
     ),
     "compare": Verb("write the report that compares all recipes of a pair", "compare --pair street"),
     "promote": Verb("make the newest registered model the champion, if it is better", "promote street_footage"),
-    "doctor": Verb("check the data and the recipes of a pair", "doctor street"),
+    "doctor": Verb("check the installation, or the data and recipes of a pair", "doctor street"),
     "shards": Verb("copy the frames of a pair to a fast disk", "shards street /fast/shards"),
     "export": Verb("write a model as a graph that runs without crossfade", "export adapted --out adapted.pt2"),
     "import-weights": Verb(

@@ -8,7 +8,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("pair", metavar="PAIR", help="a pair of params.yaml, after which the registered model is named")
     parser.add_argument(
         "--model",
-        help="PAIR/RECIPE/seed-N or runs:/ID/model; default: the recipe that was registered last, or the best",
+        help="PAIR/RECIPE/seed-N or runs:/ID/model; default: PAIR/best, or the other recipe that was registered last",
     )
 
 

@@ -79,6 +79,7 @@ def run_flow(benchmark: Callable[..., Any]) -> None:
     from crossfade.pipeline.engines.choice import choose
     from crossfade.pipeline.engines.flow_run import alone, as_command, complete
     from crossfade.pipeline.engines.graph import is_done, read_graph, update_versions
+    from crossfade.pipeline.engines.mlflow_link import print_verdict
 
     collect_garbage_rarely()
     parser = argparse.ArgumentParser(prog="crossfade run")
@@ -91,6 +92,8 @@ def run_flow(benchmark: Callable[..., Any]) -> None:
         names = [stage.name for stage in read_graph(targets)]
         if names and is_done(*names):
             print(f"{len(names)} stages are up to date")
-            return
-        with alone(), engine.prepared():  # the fork server imports its libraries while Prefect's server starts
-            complete(lambda: benchmark(targets, **options, return_state=True))
+        else:
+            with alone(), engine.prepared():  # the fork server imports its libraries while Prefect's server starts
+                complete(lambda: benchmark(targets, **options, return_state=True))
+        for name in (each for each in names if each.startswith("compare@")):
+            print_verdict(name.removeprefix("compare@"))

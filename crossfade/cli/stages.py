@@ -163,10 +163,13 @@ def evaluate(options: argparse.Namespace) -> None:
 def compare(options: argparse.Namespace) -> None:
     """Compare all recipes of a pair."""
     from crossfade.pipeline.compare import compare_pair, record_report
+    from crossfade.pipeline.engines.mlflow_link import print_verdict
 
-    folder = compare_pair(Workspace(), _params(options), options.pair)
-    record_report(options.pair, folder)
+    params = _params(options)
+    folder = compare_pair(Workspace(), params, options.pair)
+    record_report(Workspace(), params, options.pair)
     print(f"report: {folder}/index.html")
+    print_verdict(options.pair)
 
 
 def run(work: Callable[[], None]) -> None:

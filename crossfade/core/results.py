@@ -22,6 +22,10 @@ JOURNAL = ".replacing-"
 """How the name of a journal begins."""
 NEW, OLD, MOVES = "new", "old", "moves.json"
 """A journal's folders, and its list of the entries that move; a journal without that list has changed nothing."""
+REPORT = "report.json"
+"""The file that marks a finished result of `adapt`."""
+VERDICT = "verdict.json"
+"""The file of a pair's report with the `best` recipe, its `seed`, the `sentences`, and any `gain` and `margin`."""
 
 
 @contextmanager

@@ -24,7 +24,9 @@ from crossfade.datasets.acquire.extract import index_path
 from crossfade.datasets.bdd100k import BDD100K
 from crossfade.datasets.camvid import CAMVID
 from crossfade.datasets.cityscapes import CITYSCAPES
+from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import FOLDER
+from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import find_videos
 from crossfade.datasets.footage.index import FOOTAGE
 from crossfade.datasets.gta5 import GTA5
@@ -32,6 +34,7 @@ from crossfade.datasets.spec import DatasetSpec
 from crossfade.datasets.street.dataset import STREET
 from crossfade.datasets.synthia import SYNTHIA
 from crossfade.datasets.synthia_rand import SYNTHIA_RAND
+from crossfade.datasets.test_set import TEST, write_test_set
 from crossfade.datasets.viper import VIPER
 from crossfade.datasets.vspw import VSPW
 from crossfade.media.folders import real_path
@@ -94,7 +97,10 @@ def prepare_data_set(section: Mapping[str, Any] | BaseModel, folder: Path, worke
         else:
             spec.check_available(config, folder.name)
         before = input_states(config)
-        shutil.rmtree(folder / APART, ignore_errors=True)  # the labels of an earlier round
+        for earlier in (APART, TEST):
+            shutil.rmtree(folder / earlier, ignore_errors=True)
+        if isinstance(config, OwnFolderConfig | FootageConfig) and config.test:
+            write_test_set(config, folder)
         manifest = spec.prepare(config, folder, workers)
         note_files(folder, before, input_states(config))
         return pack(manifest, folder, workers) if isinstance(config, FolderConfig) and config.pack else manifest

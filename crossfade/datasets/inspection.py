@@ -47,7 +47,7 @@ class Side:
             folder; None: the ids of the class list.
         train_labels: the labels of a few frames of the target, which are trained on and never scored.
         more_roots: further folders of the source.
-        score_all: as in `OwnFolderConfig`.
+        score_all, test: as in `OwnFolderConfig`.
     """
 
     root: Path
@@ -56,6 +56,7 @@ class Side:
     train_labels: Path | None = None
     more_roots: Sequence[Path] = ()
     score_all: bool = False
+    test: Path | None = None
 
     @property
     def places(self) -> dict[str, Any]:

@@ -20,6 +20,9 @@ def make_portable(section: dict[str, Any], entry: dict[str, Any]) -> None:
         )
         relative = labels.with_paths(lambda path: Path(os.path.relpath(path, root)))
         section["train_labels"] = relative.model_dump(mode="json", exclude_unset=True)
+    if Path(test := section.get("test") or "").is_absolute():
+        key = "root" if section["kind"] == "folder" else "labels_root"
+        section["test"] = os.path.relpath(test, entry.setdefault(key, str(Path(test).parent)))
 
 
 def with_places(entry: Mapping[str, Any], change: Callable[[Path], Path]) -> dict[str, Any]:

@@ -30,7 +30,7 @@ class EvaluationConfig(Section):
     stride: tuple[PositiveInt, PositiveInt] | None = None
     averaging: AveragingConfig = ONCE
     every_class: bool = False
-    domain_gap: bool = Field(default=True, exclude=True)  # trainings record their pair, but do not depend on this
+    domain_gap: bool = Field(default=False, exclude=True)  # trainings record their pair, but do not depend on this
 
     @model_validator(mode="after")
     def _check_stride(self) -> Self:

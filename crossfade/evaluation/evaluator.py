@@ -16,11 +16,12 @@ from crossfade.core.files import read_json
 from crossfade.core.progress import tracked
 from crossfade.core.spacing import spread_evenly
 from crossfade.data.confusion import ConfusionMatrix
-from crossfade.data.dataset import STRETCHED, Domain, VideoFrame, fitted_size, frames_in_order, stretch
+from crossfade.data.dataset import STRETCHED, Domain, VideoFrame, fitted_size, frames_in_order, resize_labels, stretch
 from crossfade.data.manifest import Video, are_stills
 from crossfade.evaluation.config import scoring_of
+from crossfade.evaluation.frames import SAMPLED_FRAMES
 from crossfade.evaluation.metrics import METRICS, Metric, Motion, Sample
-from crossfade.evaluation.result import Evaluation, SampleWriter
+from crossfade.evaluation.result import PANEL_HEIGHT, Evaluation, SampleWriter
 from crossfade.evaluation.throughput import Speed, seconds_of_optical_flow, seconds_to_decode
 from crossfade.inference.averaging import AnyStream
 from crossfade.inference.enlarging import labels_at
@@ -103,9 +104,15 @@ def evaluate(
     confusion, pictures = ConfusionMatrix(wanted), _sample_writer(domain, options, with_reference=reference is not None)
     by_frame: list[tuple[str, np.ndarray]] = []
     seconds: list[float] = []
+    places = [(f"{video.split}/{video.name}", k) for video in domain.videos for k in range(len(video.frames))]
+    kept, masks = {*spread_evenly(places, 0 if domain.labeled_frames else SAMPLED_FRAMES)}, {}
     samples = _predict_samples(networks, domain, pictures, device, steady)
-    for sample, elapsed in tracked(samples, options.title, sum(len(video.frames) for video in domain.videos)):
+    for sample, elapsed in tracked(samples, options.title, len(places)):
         seconds.append(elapsed)
+        if (sample.video, sample.index) in kept:
+            ids = sample.prediction[0].byte().numpy()
+            small = PANEL_HEIGHT, round(PANEL_HEIGHT * ids.shape[1] / ids.shape[0])
+            masks[sample.video, sample.index] = resize_labels(ids, small)
         for metric in metrics.values():
             metric.observe(sample)
         if sample.label is not None:
@@ -129,6 +136,7 @@ def evaluate(
         clip=pictures.clip,
         rate=VIDEO_RATE,
         by_frame=by_frame,
+        masks=masks,
     )
 
 

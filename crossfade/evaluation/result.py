@@ -14,6 +14,7 @@ from crossfade.core.outputs import check_folder
 from crossfade.core.tables import csv_table
 from crossfade.data import visualization
 from crossfade.data.label_space import IGNORE
+from crossfade.evaluation.frames import ByFrame, write_counts
 from crossfade.media.video.writer import BROWSER_CODEC, VideoWriter
 
 RESULTS = ("confusion.csv", "left_out.json")
@@ -142,6 +143,7 @@ class Evaluation:
         features: arrays for features.npz, from which the domain gap was measured.
         by_frame: for each labeled frame, its video's name and (3, K) pixel counts for the scored classes: true
             positives, labeled pixels and predicted pixels.
+        masks: without labels, the class ids of some frames at a small size, by their video's name and their position.
 
     Examples:
         >>> pair = DomainPair.open(Workspace("."), "street")
@@ -159,7 +161,8 @@ class Evaluation:
     rate: float
     features: Mapping[str, np.ndarray] = field(default_factory=dict)
     key_frames: Sequence[Strip] = ()
-    by_frame: Sequence[tuple[str, np.ndarray]] = ()
+    by_frame: ByFrame = field(default_factory=list)
+    masks: Mapping[tuple[str, int], np.ndarray] = field(default_factory=dict, repr=False)
 
     def per_class(self) -> list[dict[str, Any]]:
         """Return one row per class: its name, its IoU, and its fractions of the labeled and of the predicted pixels."""
@@ -181,7 +184,7 @@ class Evaluation:
         return replace(self, strips=strips)
 
     def save(self, folder: str | os.PathLike[str]) -> None:
-        """Write confusion.csv, classes.csv, features.npz, strips/, panels/, key_frames/, side_by_side.mp4, index.json.
+        """Write the tables, frames.json, features.npz, strips/, panels/, key_frames/, side_by_side.mp4 and index.json.
 
         The folder is written atomically, and replaces an earlier result.
 
@@ -196,6 +199,7 @@ class Evaluation:
             _write_csv(temporary / "confusion.csv", [["truth \\ prediction", *self.classes], *rows])
             table = self.per_class()
             _write_csv(temporary / "classes.csv", [list(table[0]), *([*row.values()] for row in table)])
+            write_counts(temporary, self.by_frame)
             if self.features:
                 np.savez_compressed(temporary / "features.npz", **self.features)  # type: ignore[arg-type]
             if self.clip:

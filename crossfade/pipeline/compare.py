@@ -1,23 +1,31 @@
 """Compare all recipes of params.yaml on a domain pair."""
 
-import csv
+from collections.abc import Mapping
 from dataclasses import replace
-from itertools import groupby
 from pathlib import Path
-from statistics import fmean
+from typing import Any
 
-from crossfade.core.files import atomic_path
+from crossfade.core.files import atomic_path, read_note
+from crossfade.core.markdown import sentence
 from crossfade.core.tables import csv_table
 from crossfade.evaluation.published import read_published
 from crossfade.evaluation.report import Comparison, print_table, read_results, write_report
-from crossfade.evaluation.report.comparison import BASELINE
+from crossfade.evaluation.report.comparison import BASELINE, ORACLE
+from crossfade.evaluation.report.comparison import Recipe as Row
+from crossfade.evaluation.report.figures import PALETTE
+from crossfade.evaluation.report.verdict import judge
+from crossfade.pipeline.best import read_verdict
 from crossfade.pipeline.config.schema import Params, Recipe
-from crossfade.pipeline.workspace import Workspace
-from crossfade.training.tracking.base import Tracker
+from crossfade.pipeline.config.students import ADAPTED
+from crossfade.pipeline.workspace import SCORED, Workspace
+from crossfade.training.tracking.base import COLOR, NOTE, Tracker
 from crossfade.training.tracking.mlflow import tracked_run
 
+Speeds = Mapping[str, Mapping[str, Any]]
+"""The `frames_per_second` of some recipes."""
 
-def read_comparison(workspace: Workspace, params: Params, name: str) -> Comparison:
+
+def read_comparison(workspace: Workspace, params: Params, name: str, speeds: Speeds | None = None) -> Comparison:
     """Read the results of all recipes of a pair; raises a UserError if some are missing or damaged."""
     pair = params.pairs[name]
     comparison = read_results(
@@ -31,7 +39,7 @@ def read_comparison(workspace: Workspace, params: Params, name: str) -> Comparis
     )
     recipes = {key: params.recipe(key) for key in params.recipe_names}
     return replace(
-        comparison,
+        comparison.with_speeds(speeds or {}),
         size=pair.size,
         own_sizes={key: recipe.size for key, recipe in params.continued.items() if recipe.size},
         controls={key: control for key, recipe in recipes.items() if (control := _control(params, recipe))},
@@ -52,13 +60,25 @@ def is_unadapted(recipe: Recipe) -> bool:
     return recipe.method.is_source_only and recipe.train_labels is None and not recipe.fine_tuning
 
 
-def compare_pair(workspace: Workspace, params: Params, name: str) -> Path:
-    """Write a pair's report, print its table and return its folder; raises the errors of `read_comparison`."""
-    comparison, folder = read_comparison(workspace, params, name), workspace.report(name)
-    write_report(comparison, workspace.pair_evaluations(name), folder, params.pairs[name].space)
+def compare_pair(workspace: Workspace, params: Params, name: str, speeds: Speeds | None = None) -> Path:
+    """Write a pair's report with its verdict, print its table and return its folder; errors as in `read_comparison`."""
+    comparison, folder = read_comparison(workspace, params, name, speeds), workspace.report(name)
+    evaluations, space = workspace.pair_evaluations(name), params.pairs[name].space
+    write_report(
+        comparison, evaluations, folder, space, judge(comparison, evaluations, space, _default(params, comparison))
+    )
     _write_plot(comparison, workspace.plot(name))
     print_table(comparison)
     return folder
+
+
+def _default(params: Params, comparison: Comparison) -> str | None:
+    """Name the recipe to ship unless another is clearly better; None if the labels alone have to choose."""
+    names = [recipe.name for recipe in comparison.recipes if recipe.name != ORACLE]
+    taught = [name for name in names if name in params.recipes and params.recipes[name].method.has_pseudo_labels]
+    if ADAPTED in names or not names:
+        return ADAPTED
+    return taught[0] if len(taught) == 1 else None if comparison.scored else (taught or names)[-1]
 
 
 def _write_plot(comparison: Comparison, file: Path) -> None:
@@ -69,21 +89,32 @@ def _write_plot(comparison: Comparison, file: Path) -> None:
         temporary.write_text(csv_table([("recipe", "percent"), *rows]), encoding="utf-8")
 
 
-def record_report(name: str, folder: Path) -> None:
-    """Upload the gains, the page and the figures of a pair's report to MLflow, as the run "comparison"."""
-    with tracked_run(name, "comparison", True, {"stage": "compare", "pair": name}, {}) as run:
-        _record_gains(run.tracker, folder / "comparison.csv")
+def record_report(workspace: Workspace, params: Params, name: str) -> None:
+    """Upload a pair's report to MLflow as the run "comparison", and give each recipe's runs the gain and a color."""
+    comparison, folder = read_comparison(workspace, params, name), workspace.report(name)
+    verdict = read_verdict(workspace, name)
+    description = "\n\n".join(map(sentence, verdict["sentences"]))
+    with tracked_run(name, "comparison", True, {"stage": "compare", "pair": name, NOTE: description}, {}) as run:
+        run.tracker.describe_experiment(description)
+        for k, recipe in enumerate(comparison.recipes):
+            _record_gains(run.tracker, comparison, recipe)
+            for seed, metrics in recipe.runs.items():
+                known = read_note(workspace.evaluation(name, recipe.name, seed) / SCORED) or {}
+                gain = comparison.gain(replace(recipe, runs={seed: metrics}))
+                is_control = comparison.scored and recipe.name in comparison.baselines
+                scores = {"gain": round(100 * gain.mean, 2)} if gain.seeds else {"gain": 0.0} if is_control else {}
+                tags = {COLOR: PALETTE[k % len(PALETTE)], NOTE: description}
+                if known.get("mlflow_run"):
+                    run.tracker.annotate(known["mlflow_run"], scores, tags)
         run.tracker.file(folder / "index.html")
         for path in sorted(folder.glob("figures/*.png")):
             if not path.name.startswith("confusion-"):  # the run of each recipe has its own
                 run.tracker.file(path, "figures")
 
 
-def _record_gains(tracker: Tracker, table: Path) -> None:
-    """Log each recipe's control, and the means over the seeds of its gain and of the gap that it closes."""
-    rows = csv.DictReader(table.read_text(encoding="utf-8").splitlines())
-    for recipe, group in groupby((row for row in rows if row.get("gain")), lambda row: row["recipe"]):
-        seeds = [*group]
-        known = {key: [float(row[key]) for row in seeds if row[key]] for key in ("gain", "gap_closed")}
-        tracker.metrics({f"{key}/{recipe}": fmean(values) for key, values in known.items() if values})
-        tracker.tags({f"control/{recipe}": seeds[0]["control"]})
+def _record_gains(tracker: Tracker, comparison: Comparison, recipe: Row) -> None:
+    """Log a recipe's control, and the means over the seeds of its gain and of the gap that it closes."""
+    if (control := comparison.control(recipe)) and comparison.gain(recipe).seeds:
+        means = {"gain": comparison.gain(recipe), "gap_closed": comparison.gap_closed(recipe)}
+        tracker.metrics({f"{key}/{recipe.name}": value.mean for key, value in means.items() if value.seeds})
+        tracker.tags({f"control/{recipe.name}": control.name})

@@ -16,6 +16,8 @@ from crossfade.data.leaks import LEAKS, LEAKS_APART
 from crossfade.data.manifest import Manifest
 from crossfade.data.shards import shards_folder
 from crossfade.datasets import DATASETS
+from crossfade.datasets.frames_with_labels import SPLIT
+from crossfade.datasets.test_set import OPTICAL_FLOW, TEST
 from crossfade.evaluation.config import EvaluationDomain
 from crossfade.pipeline.config.experiments import DEFAULT, experiment_text
 from crossfade.pipeline.config.schema import FILE, Pair, Params, check_params, read_params
@@ -135,10 +137,22 @@ class DomainPair:
         return replace(domain, manifest=domain.manifest.with_labels_of(chosen))
 
     @cached_property
+    def held_out(self) -> Domain:
+        """Return the target's evaluation split."""
+        return self._domain(TARGET, (self.config.evaluate_on,))
+
+    @cached_property
+    def test(self) -> Domain | None:
+        """Return the target's test set, or None if it has none."""
+        if TEST not in self._index(TARGET):
+            return None
+        folder = self.workspace.root / self._index(TARGET)["data"] / TEST
+        return Domain(Manifest.load(folder), folder / OPTICAL_FLOW, self.label_space, self.config.size, (SPLIT,))
+
+    @cached_property
     def evaluation(self) -> EvaluationDomain:
-        """Return the target's evaluation split, with the pair's evaluation protocol."""
-        domain = self._domain(TARGET, (self.config.evaluate_on,))
-        return EvaluationDomain(**vars(domain), scoring=self.config.evaluation)
+        """Return what is scored, with the pair's evaluation protocol: the test set, or else the evaluation split."""
+        return EvaluationDomain(**vars(self.test or self.held_out), scoring=self.config.evaluation)
 
     @property
     def class_pixels(self) -> tuple[int, ...]:

@@ -32,10 +32,11 @@ from crossfade.data.input_size import InputSize
 from crossfade.data.manifest import Frame
 from crossfade.evaluation.changes import COMPARED_FRAMES, Changes, describe, mean_consistency
 from crossfade.evaluation.evaluator import Options, evaluate
+from crossfade.evaluation.frames import COUNTS, write_samples
 from crossfade.evaluation.keyframes import with_distances
 from crossfade.evaluation.labeled_frames import LabeledFrames
 from crossfade.evaluation.metrics.domain_gap import FOLDS, CategoryFeatures, domain_gap
-from crossfade.evaluation.metrics.numbers import NUMBERS
+from crossfade.evaluation.metrics.numbers import NUMBERS, SPEED_NUMBERS
 from crossfade.evaluation.result import DIFFERENCES, Evaluation
 from crossfade.evaluation.tradeoff import Tradeoff
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model
@@ -49,18 +50,16 @@ from crossfade.pipeline.config.schema import Params
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.oracle import SEEN, unseen_by
 from crossfade.pipeline.prepare import prepare_pair
-from crossfade.pipeline.workspace import LEFT_OUT, SOURCE, TARGET, Workspace
+from crossfade.pipeline.workspace import LEFT_OUT, SCORED, SOURCE, TARGET, Workspace
 from crossfade.training.checkpoint import fingerprint
 from crossfade.training.tracking.base import NoTracker, Tracker
 from crossfade.training.tracking.mlflow import open_tracker
 from crossfade.training.tracking.provenance import is_untrained, read_run
 
-SCORES = ("miou", "temporal_consistency")
-"""The metrics that `dvc metrics show` lists; all others are only in the metrics file."""
+SCORES = {"miou": "mIoU", "temporal_consistency": "TC"}
+"""The metrics that `dvc metrics show` lists, each with its short name in MLflow, where it is in percent."""
 OVERLAYS = "overlays.png"
 """The picture of an evaluation with the model's masks over some frames, which are the same for all of a pair."""
-SCORED = "scored.json"
-"""The file of an evaluation with its metrics, and with what they were computed from."""
 DOMAIN_GAP_FRAMES = 48
 """Number of frames per domain on which the domain gap is measured, if they are small."""
 DOMAIN_GAP_PIXELS, MIN_DOMAIN_GAP_FRAMES = 2**21, 16
@@ -109,19 +108,26 @@ def score(
     read = [folder / "run.json", start / DESCRIPTION, *(workspace.side(pair_name, side) for side in pair.sides)]
     protocol = [pair.config.model_dump(mode="json"), pair.config.evaluation.domain_gap]
     inputs = [*(sha256(file) for file in read if file.is_file()), *protocol, TRAINED_BY]
-    if (known := read_note(pictures / SCORED) if keep else None) and known["inputs"] == inputs:
+    if (
+        (known := read_note(pictures / SCORED) if keep else None)
+        and known["inputs"] == inputs
+        and (pictures / COUNTS).is_file()
+    ):
         metrics = known["metrics"]
     else:
         is_control = is_unadapted(params.recipe(recipe))
         result, changes = _scored(pair, recipe, folder, start, is_control, choose_device(device))
         result.save(pictures)
+        if result.masks:
+            write_samples(pictures, pair.evaluation, result.masks)
         if changes is not None:
             changes.save(pictures)
         if overlays := [strip.overlay for strip in result.strips if strip.overlay is not None]:
             write_png(pictures / OVERLAYS, visualization.stacked(overlays))
-        write_json(pictures / SCORED, {"inputs": inputs, "metrics": (metrics := result.metrics)}, checked=True)
+        metrics, tracked_as = result.metrics, run.get("mlflow_run") or fingerprint(run)
+        write_json(pictures / SCORED, {"inputs": inputs, "metrics": metrics, "mlflow_run": tracked_as}, checked=True)
         # MLflow receives complete evaluations only; DVC reports a failed one.
-        tracker = open_tracker(pair_name, f"{recipe} seed-{seed}", run.get("mlflow_run") or fingerprint(run))
+        tracker = open_tracker(pair_name, f"{recipe} seed-{seed}", tracked_as)
         _record(tracker, result, pictures)
         if changes is not None:
             record_changes(tracker, changes, pictures)
@@ -176,7 +182,7 @@ def _scored(
     if changes is not None:
         classes = [each.model_dump(mode="json") for each in changes.classes]
         facts["changes"] = {"classes": classes, "findings": describe(changes.classes)}
-    if seen := model.description.get(SEEN):
+    if (seen := model.description.get(SEEN)) and pair.test is None:
         miou = "unknown" if result.metrics["miou"] is None else f"{result.metrics['miou']:.1%}"
         facts["not_comparable"] = f"it has learned {len(seen)} of the scored labels; its mIoU on the others is {miou}"
     if "warnings" in run:
@@ -407,8 +413,9 @@ def record_changes(tracker: Tracker, changes: Changes, folder: Path) -> None:
 
 def _record(tracker: Tracker, result: Evaluation, pictures: Path) -> None:
     """Log an evaluation's metrics, tables, figures and files to the tracker."""
-    values = {f"eval/{number.name}": number.read(result.metrics) for number in NUMBERS.values()}
-    tracker.metrics({name: value for name, value in values.items() if value is not None})
+    values = {n.name: n.read(result.metrics) for n in NUMBERS.values() if n not in SPEED_NUMBERS}
+    tracker.metrics({f"eval/{name}": value for name, value in values.items() if value is not None})
+    tracker.scores({short: 100 * value for name, short in SCORES.items() if (value := values[name]) is not None})
     scored = result.metrics["frames"] > 0
     if scored:
         tracker.table("per_class", result.per_class())

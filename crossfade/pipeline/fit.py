@@ -59,7 +59,9 @@ def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> 
         if trainer.runtime.track:
             memo = run.checkpoints / f"mlflow-{digest}.txt"
             tracker = open_tracker(run.pair.name, f"{run.prefix}{run.name} seed-{run.seed}", memo=memo)
-        trainer = replace(trainer, tracker=tracker, runtime=replace(trainer.runtime, title=run.title))
+        test = None if isinstance(tracker, NoTracker) or run.stage != "adapt" else run.pair.test
+        test = test and test.at(run.size or test.size)
+        trainer = replace(trainer, tracker=tracker, test=test, runtime=replace(trainer.runtime, title=run.title))
         try:
             run.announce(tracker)
             trainer.fit(method, domains, run.seed, run.checkpoints, inputs)
@@ -150,7 +152,7 @@ def _labeled_domains(pair: DomainPair, method: Method, train_labels: int | None)
     target = few or oracle_target(pair)
     if not target.labeled_frames:
         splits = "+".join(pair.target_with_labels.splits) or "a split apart from evaluation"
-        is_scored = bool(pair.evaluation.labeled_frames)
+        is_scored = bool(pair.held_out.labeled_frames)
         advice = "; all are scored, unless its `splits` (of footage: `for_oracle`) set some aside" if is_scored else ""
         raise LeftOutError(f"{pair.config.target} has no labels in {splits}{advice}")
     return Domains(pair.source, target, _class_pixels(target))

@@ -41,4 +41,4 @@ def run_stages(
                 print(score(workspace, params, pair, recipe, seed, runtime.device, keep=True), flush=True)
                 outputs.append(workspace.evaluation(pair, recipe, seed))
         outputs.append(compare_pair(workspace, params, pair))
-        record_report(pair, outputs[-1])
+        record_report(workspace, params, pair)

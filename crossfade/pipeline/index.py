@@ -15,7 +15,9 @@ from crossfade.data.labels_apart import APART
 from crossfade.data.leaks import LEAKS, LEAKS_APART, Guard, Spot, by_clip
 from crossfade.data.manifest import UNLABELED, Manifest, Video
 from crossfade.data.manifest_io import read_about
+from crossfade.datasets.frames_with_labels import SPLIT
 from crossfade.datasets.own_lists import describe_other_list
+from crossfade.datasets.test_set import TEST
 from crossfade.pipeline.config.presets import with_presets
 from crossfade.pipeline.config.schema import Pair
 from crossfade.pipeline.versions import adaptation_versions, table_version
@@ -108,6 +110,9 @@ def _warn_of_unused_labels(workspace: Workspace, name: str, labeled: Domain) -> 
 def _guard(workspace: Workspace, pair: Pair, target: Manifest) -> Guard:
     """Check the frames that are scored, and set up their guard."""
     scored = [(target, pair.evaluate_on)]
+    if (test := workspace.data(pair.target) / TEST).is_dir():
+        scored.append((Manifest.load(test), SPLIT))
+        count_classes(scored[-1][0], (SPLIT,), pair.space)  # raises an error for an unknown id
     for manifest, split in scored:
         check_videos(manifest, (split,))
     return Guard(scored)
@@ -165,7 +170,8 @@ def _records(workspace: Workspace, pair: Pair, domains: Sequence[Domain]) -> lis
         records.append(record | ({} if INDEX == 1 else {"version": INDEX}))
     # Not for the source, whose record is all that pretraining depends on.
     records[-1] |= adaptation_versions(workspace, pair.space)
-    if (apart := workspace.data(pair.target) / APART).is_dir():
-        about = read_about(apart)
-        records[-1][APART] = f"{about['content']} {table_version(pair.space, about['labels'])}"
+    for part in (APART, TEST):
+        if (folder := workspace.data(pair.target) / part).is_dir():
+            about = read_about(folder)
+            records[-1][part] = f"{about['content']} {table_version(pair.space, about['labels'])}"
     return records

@@ -8,7 +8,7 @@ import torch
 
 from crossfade.core.errors import UserError, unknown_name
 from crossfade.core.files import expanded
-from crossfade.core.results import recover
+from crossfade.core.results import REPORT, recover
 from crossfade.core.yaml_files import FILE as PARAMS
 from crossfade.core.yaml_files import parse, read_text
 from crossfade.data.label_space import load_label_space
@@ -19,7 +19,9 @@ from crossfade.models.frame import FrameModelConfig
 from crossfade.models.shipped import shipped_models
 from crossfade.models.third_party import is_own, is_repository, load_own_model, own_model_folder
 from crossfade.models.third_party.facts import GIVEN, as_input_size
+from crossfade.pipeline.best import BEST, best_folder
 from crossfade.pipeline.config.extensions import import_extensions
+from crossfade.pipeline.config.students import PAIR
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.tracking.registry import MODEL_URI_PREFIXES, download_model
 
@@ -42,7 +44,13 @@ def named_models(workspace: Workspace) -> dict[str, NamedModel]:
     folders = [path.parent for path in sorted(root.glob(f"*/*/*/{DESCRIPTION}"))]
     trained = {str(folder.relative_to(root)): NamedModel(f"trained here, in {folder}", folder) for folder in folders}
     shipped = {name: NamedModel(_summary(folder), folder) for name, folder in shipped_models().items()}
-    return trained | shipped | {TINY: NamedModel("random weights, to try out the API", None)}
+    best = {}
+    for pair in sorted({name.partition("/")[0] for name in trained}):
+        if (folder := best_folder(workspace, pair)) is not None:
+            # A result of `adapt` holds its best model itself, which may be the one that the user has given.
+            is_result = (workspace.root / REPORT).is_file()
+            best[f"{pair}/{BEST}"] = NamedModel("the model to ship", workspace.root if is_result else folder)
+    return best | trained | shipped | {TINY: NamedModel("random weights, to try out the API", None)}
 
 
 def _summary(folder: Path) -> str:
@@ -110,6 +118,11 @@ def model_folder(name: str | Path, workspace: Workspace | None = None, copies: P
 def own_source(name: str | Path, workspace: Workspace) -> str | None:
     """Find the folder or the repository of a model of another library; return None for a model of crossfade."""
     if is_repository(str(name)) and str(name) not in named_models(workspace):
+        if (pair := str(name).removesuffix(f"/{BEST}")) in (PAIR, *workspace.written("pairs")):
+            raise UserError(
+                f"{name} is the model that the stage compare@{pair} chooses, and that has not run in "
+                f"{workspace.root.resolve()}: change to the project, and run dvc repro"
+            )
         return str(name)
     folder = None if str(name).startswith(MODEL_URI_PREFIXES) else _find(name, workspace)
     return str(folder) if folder is not None and is_own(folder) else None

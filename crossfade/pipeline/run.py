@@ -314,6 +314,9 @@ class Run:
         facts = self.facts()
         tracker.parameters(facts["parameters"])
         tags = {key: str(facts[key]) for key in ("stage", "pair", "recipe", "network", "seed") if key in facts}
+        if self.stage != "adapt" or self.place is not None:  # the latter is a model before its fine-tuning
+            tracker.nest()
+            tags["stage"] = self.stage.replace("adapt", "before_fine_tuning")
         origin = (self.pretrained or {}).get("mlflow_run")
         tracker.tags(tags | ({"pretrained_run": origin} if origin else {}))
         log_data(tracker, self.pair, facts["data"])

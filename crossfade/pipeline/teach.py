@@ -123,7 +123,7 @@ def located_answers(pair: DomainPair, params: Params, teacher: str) -> Located:
     if not (answers := read_answers(file)) or isinstance(config, ModelOptions):
         return Located({}, Counter(f"the teacher {config.title} is frozen" for answer in answers if answer.label))
     splits = {clip.split for clip in target.manifest.videos} - {pair.config.evaluate_on}
-    scored = bool(pair.evaluation.labeled_frames)
+    scored = bool(pair.held_out.labeled_frames)
     locator = answer_locator(pair, params, named_videos(answers, file.parent))
     return locator.locate(answers, target.label_space, splits if scored else None)
 

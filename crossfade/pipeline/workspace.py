@@ -11,6 +11,8 @@ from crossfade.core.yaml_files import FILE, parse, read_text
 SOURCE, TARGET = "source", "target"
 LEFT_OUT = "left_out.json"
 """The file that holds the reason in the folder of a model that could not be trained."""
+SCORED = "scored.json"
+"""The file of an evaluation with its metrics, what they were computed from, and its run in MLflow."""
 
 
 @dataclass(frozen=True)

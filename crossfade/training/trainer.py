@@ -22,6 +22,7 @@ from crossfade.core.environment import only_float32
 from crossfade.core.errors import UserError, error_context
 from crossfade.core.progress import StepProgress
 from crossfade.data.clip import Clip
+from crossfade.data.dataset import Domain
 from crossfade.data.transforms.crop import Windows
 from crossfade.methods.base import Method, Schedule, StepOutput
 from crossfade.models.frozen.precision import FastestProducts, Precision
@@ -33,6 +34,7 @@ from crossfade.training.domain_batches import DomainBatches
 from crossfade.training.domains import TrainingPair, dataset_for, set_class_pixels
 from crossfade.training.frozen_weights import FrozenWeights
 from crossfade.training.optim import OptimizerConfig, build_optimizer, set_learning_rate
+from crossfade.training.progress_score import CURVE, is_due, score_in_progress
 from crossfade.training.save_points import SavePoints
 from crossfade.training.tracking.base import NoTracker, Tracker
 
@@ -58,6 +60,7 @@ class Trainer:
         config: the settings that can change the result.
         runtime: the settings that cannot, such as the device and logging intervals.
         tracker: receives losses and figures from the first process.
+        test: labeled frames on which the network is scored a few times for the tracker.
 
     Examples:
         >>> pair = DomainPair.open(Workspace("."), "street")
@@ -69,6 +72,7 @@ class Trainer:
     config: TrainingConfig
     runtime: Runtime = field(default_factory=Runtime)
     tracker: Tracker = field(default_factory=NoTracker)
+    test: Domain | None = field(default=None, repr=False)
 
     @cached_property
     def accelerator(self) -> "Accelerator":
@@ -158,6 +162,7 @@ class _Training:
         self, trainer: Trainer, method: Method, pair: TrainingPair, seed: int, checkpoints: Checkpoints | None
     ) -> None:
         self.config, self.runtime, self.tracker = trainer.config, trainer.runtime, trainer.tracker
+        self.test = None if method.schedule else trainer.test  # such a head is not whole before its last step
         self.accelerator, self.method, self.seed, self.checkpoints = trainer.accelerator, method, seed, checkpoints
         self.rank, self.is_main = self.accelerator.process_index, self.accelerator.is_main_process
         if method.schedule is not None:
@@ -283,6 +288,8 @@ class _Training:
             return
         if values:
             self.tracker.metrics({**values, "train/seconds_per_step": progress.seconds_per_step}, done)
+        if self.test is not None and is_due(done, self.total):
+            self.tracker.metrics({CURVE: score_in_progress(self.method.network, self.test)}, done)
         for name, figure in update.output.figures.items():
             self.tracker.figure(name, figure, done)
 

@@ -50,6 +50,8 @@ class OwnFolderConfig(FolderConfig):
             With `sequences: true`, it is the length of the runs of images of which `frames` keeps some.
         joined_frames: as for `footage`, for the clips that are stored.
         validation: the share of those clips without labels that is held out, unless `splits` has `val`.
+        test: of a target, a folder of labeled pictures or clips, which are scored in place of its own. They are copied
+            apart, so that a change trains nothing again.
     """
 
     kind: Literal["folder"] = "folder"
@@ -70,6 +72,7 @@ class OwnFolderConfig(FolderConfig):
     joined_frames: NonNegativeInt = Field(default=0, repr=False)
     validation: float = Field(default=0.2, gt=0, lt=1, repr=False)
     labels_apart: bool = Field(default=False, repr=False)
+    test: Path | None = Field(default=None, repr=False)
 
     @property
     def label_places(self) -> dict[str, Path]:

@@ -99,8 +99,10 @@ class FootageConfig(Section):
         batches: for each video in order, the number of the batch that it came with, such as its week; videos beyond
             the list are a new batch. Each batch gets its own `clips`, and a teacher's `frames`. So new footage takes
             nothing from the old, and only its own frames are encoded.
-        labels_root: in paths.yaml, the folder from which the paths in `labels` and `train_labels` start; by default
-            the project's.
+        labels_root: in paths.yaml, the folder from which the paths in `labels`, `train_labels` and `test` start; by
+            default the project's.
+        test: a folder of labeled pictures or clips, which are scored in place of the split "val". They are copied
+            apart, so that a change trains nothing again.
     """
 
     kind: Literal["footage"] = "footage"
@@ -118,6 +120,7 @@ class FootageConfig(Section):
     batches: tuple[NonNegativeInt, ...] = Field(default=(), repr=False)
     labels_root: Path | None = Field(default=None, repr=False)
     labels_apart: bool = Field(default=False, repr=False)
+    test: Path | None = Field(default=None, repr=False)
 
     @model_validator(mode="after")
     def _check_same_mapping(self) -> Self:
@@ -131,7 +134,7 @@ class FootageConfig(Section):
             return self
         root, given = expanded(self.labels_root), {"labels": self.labels, "train_labels": self.train_labels}
         found = {key: labels.with_paths(root.joinpath) for key, labels in given.items() if labels}
-        return self.model_copy(update={**found, "labels_root": None})
+        return self.model_copy(update={**found, "labels_root": None, "test": self.test and root / expanded(self.test)})
 
     def expected_frames(self, videos: Sequence[FrameSource]) -> float:
         """Estimate how many frames of some videos are kept, without reading them; an unknown length counts as 0."""
@@ -152,6 +155,7 @@ def input_paths(config: FootageConfig) -> Iterator[tuple[str, Path]]:
     """Yield (configuration key, path) for every input of the footage; glob patterns are not expanded."""
     yield from (("videos", file_of(expanded(pattern))) for pattern in config.patterns)
     config = config.located()
+    yield from [("test", expanded(config.test))] if config.test else []
     for key, given in (("labels", config.labels), ("train_labels", config.train_labels)):
         for labels in given.parts if given else ():
             yield f"{key}.folder", expanded(labels.folder)

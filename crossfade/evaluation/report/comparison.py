@@ -3,7 +3,7 @@
 import math
 import statistics
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -93,6 +93,7 @@ class Comparison:
         controls: {recipe: the recipe over which its gain is taken}; `source_only` for those that are not listed.
         networks: {recipe: its network}, for metrics files that do not name it.
         own_sizes: {recipe: its input size}, for those that do not use `size`.
+        verdict: the sentences that stand on top of the report.
     """
 
     pair: str
@@ -105,10 +106,23 @@ class Comparison:
     controls: Mapping[str, str] = field(default_factory=dict)
     networks: Mapping[str, str] = field(default_factory=dict)
     own_sizes: Mapping[str, tuple[int, int]] = field(default_factory=dict)
+    verdict: Sequence[str] = ()
 
     def recipe(self, name: str) -> Recipe | None:
         """Return the recipe with this name, or None if it has no results."""
         return next((recipe for recipe in self.recipes if recipe.name == name), None)
+
+    def with_speeds(self, speeds: Mapping[str, Mapping[str, Any]]) -> "Comparison":
+        """Replace the speeds of the evaluations, which ran at different times, by those of some recipes, or by none."""
+        unknown = {"device": next((each["device"] for each in speeds.values()), "")}
+        recipes = [
+            replace(
+                each,
+                runs={k: {**own, "frames_per_second": speeds.get(each.name, unknown)} for k, own in each.runs.items()},
+            )
+            for each in self.recipes
+        ]
+        return replace(self, recipes=recipes)
 
     @property
     def baselines(self) -> set[str]:

@@ -11,7 +11,6 @@ from crossfade.evaluation.report.tables import (
     Table,
     class_table,
     published_table,
-    result_sentence,
     results_table,
 )
 
@@ -19,8 +18,7 @@ from crossfade.evaluation.report.tables import (
 def markdown(comparison: Comparison, figures: Sequence[tuple[str, str]] = ()) -> str:
     """Render the notes, tables and figures as Markdown; `figures` are (relative path, caption) pairs."""
     out = [f"# {_escape_inline(comparison.title)}", ""]
-    result = result_sentence(comparison)
-    out += [sentence(result), ""] if result else []
+    out += [line for each in comparison.verdict for line in (sentence(each), "")]
     for note in (*comparison.notes, *comparison.warnings):
         out += [f"> {sentence(note)}", ""]
     out += _render_table(results_table(comparison))

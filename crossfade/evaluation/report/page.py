@@ -13,7 +13,7 @@ from markupsafe import Markup, escape
 from crossfade.core.files import jpeg_bytes, png_bytes
 from crossfade.evaluation.report.comparison import Comparison
 from crossfade.evaluation.report.details import detail_tables
-from crossfade.evaluation.report.tables import class_table, published_table, result_sentence, results_table
+from crossfade.evaluation.report.tables import class_table, published_table, results_table
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -48,6 +48,7 @@ class Pictures:
         videos: {recipe: path of an mp4}.
         colors: {class name: (r, g, b)}, the legend of the rows.
         differences: {recipe: a picture of the frames on which it differs most from its source model}.
+        disputed: a picture of those on which the default recipe differs most from its control.
     """
 
     figures: Mapping[str, Path]
@@ -55,6 +56,7 @@ class Pictures:
     videos: Mapping[str, Path]
     colors: Mapping[str, tuple[int, int, int]]
     differences: Mapping[str, np.ndarray] = field(default_factory=dict)
+    disputed: np.ndarray | None = None
 
 
 def page(comparison: Comparison, pictures: Pictures) -> str:
@@ -66,7 +68,6 @@ def page(comparison: Comparison, pictures: Pictures) -> str:
     }
     return environment().get_template("page.html").render(
         comparison=comparison,
-        result=result_sentence(comparison),
         runs=sum(len(recipe.runs) for recipe in comparison.recipes),
         labeled_frames=comparison.recipes[0].first.get("frames") if comparison.recipes else None,
         results=results_table(comparison),

@@ -215,29 +215,6 @@ def checkpoint_text(recipe: Recipe) -> str:
     return f"{which} ({rule})" if rule and rule != which else which
 
 
-def result_sentence(comparison: Comparison) -> str:
-    """Summarize the best recipe's gain in one sentence; the result is empty if there is nothing to compare."""
-    if comparison.recipes and not comparison.scored:
-        return (
-            "The target has no labels, so accuracy is unknown; compare the label-free metrics and watch the videos. "
-            "To measure it, label some frames, and set `labels` of the data set to their folder."
-        )
-    contenders = [r for r in comparison.recipes if r.name != ORACLE and comparison.gain(r).seeds]
-    top = max(contenders, key=lambda r: r.miou.mean, default=None)
-    if top is None or (base := comparison.control(top)) is None:
-        return ""
-    gain = comparison.gain(top)
-    if gain.mean <= 0:
-        others = (r.miou.mean for r in comparison.recipes if r.name != ORACLE)
-        subject = f"{top.name} is not" if any(miou > base.miou.mean for miou in others) else "No recipe is"
-        return f"{subject} above {base.name} ({base.miou.format(100)} mIoU)."
-    sentence = f"{top.name} reaches {top.miou.format(100)} mIoU, {gain.format(100)} points above {base.name}"
-    gap = comparison.gap_closed(top)
-    if gap.seeds:
-        sentence += f", closing {gap.format(100, 0)} % of the gap to the {ORACLE}"
-    return sentence + "."
-
-
 def score_notes(comparison: Comparison) -> list[str]:
     """Say what the mIoU rests on, and over which control each gain is taken; the list is empty without labels."""
     if not comparison.scored:
@@ -297,7 +274,9 @@ def results_notes(comparison: Comparison) -> list[str]:
         )
     notes.append(
         "Live fps: frames per second on a live video, one at a time, with decoding and optical flow included. Network "
-        f"fps: the network alone, with the optical flow given. Measured on {comparison.devices}."
+        f"fps: the network alone, with the optical flow given. Measured in turn on {comparison.devices}."
+        if comparison.devices
+        else "`crossfade compare --speed` adds the speeds, measured in turn on one device."
     )
     return notes
 

@@ -12,7 +12,6 @@ from crossfade.evaluation.report.tables import (
     Table,
     published_sentence,
     published_table,
-    result_sentence,
     results_table,
     score_notes,
     seeds_text,
@@ -78,5 +77,4 @@ def _footer_lines(comparison: Comparison) -> list[str]:
         others = [f"{name} {miou}" for name, miou, *_ in published.texts if comparison.recipe(name) is None]
         lines += [f"published, not run here: {', '.join(others)}"] if others else []
         lines.append(published_sentence(comparison))
-    result = result_sentence(comparison)
-    return [*lines, result] if result else lines
+    return lines

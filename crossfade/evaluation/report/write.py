@@ -3,6 +3,7 @@
 import csv
 import shutil
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +11,8 @@ import cv2
 import numpy as np
 
 from crossfade.core.errors import UserError
-from crossfade.core.files import atomic_folder, read_json, write_png
+from crossfade.core.files import atomic_folder, read_json, write_json, write_png
+from crossfade.core.results import VERDICT
 from crossfade.core.tables import csv_table
 from crossfade.data import visualization
 from crossfade.data.label_space import LabelSpace
@@ -23,17 +25,25 @@ from crossfade.evaluation.report.page import PictureRow, Pictures, page
 from crossfade.evaluation.report.speed_figure import SPEED_FIGURE, speed_caption, speed_figure
 from crossfade.evaluation.report.tables import checkpoint_text
 from crossfade.evaluation.report.terminal import table_text
+from crossfade.evaluation.report.verdict import TO_LABEL, Verdict
 from crossfade.evaluation.result import DIFFERENCES
 
 
-def write_report(comparison: Comparison, evaluations: Path, folder: Path, label_space: LabelSpace) -> None:
-    """Write comparison.md, .csv and .txt, figures/, strips/, videos/ and index.html of a pair.
+def write_report(
+    comparison: Comparison, evaluations: Path, folder: Path, label_space: LabelSpace, verdict: Verdict | None = None
+) -> None:
+    """Write comparison.md, .csv and .txt, figures/, strips/, videos/, index.html and the verdict of a pair.
 
     The folder appears whole or not at all, and replaces an earlier one. `evaluations` contains <recipe>/seed-<n>/, as
     `Evaluation.save` writes them.
     """
     shown = {r.name: evaluations / r.name / f"seed-{min(r.runs)}" for r in comparison.recipes}
+    verdict = verdict or Verdict(None, [])
+    comparison, disputed = replace(comparison, verdict=verdict.sentences), None
     with atomic_folder(folder) as temporary:
+        _write_verdict(comparison, verdict, temporary)
+        if verdict.disputed:
+            write_png(temporary / DIFFERENCES, disputed := visualization.stacked([d.strip for d in verdict.disputed]))
         confusions = {r.name: _read_confusion(evaluations / r.name, r) for r in comparison.recipes}
         figures = write_figures(comparison, confusions, temporary / "figures") if comparison.recipes else []
         if (speed := speed_figure(comparison)) is not None:
@@ -53,9 +63,19 @@ def write_report(comparison: Comparison, evaluations: Path, folder: Path, label_
         (temporary / "comparison.txt").write_text(table_text(comparison), encoding="utf-8")
         differences = {name: _read_image(file) for name in shown if (file := shown[name] / DIFFERENCES).is_file()}
         pictures = Pictures(
-            {name: temporary / "figures" / name for name, _ in figures}, rows, videos, colors, differences
+            {name: temporary / "figures" / name for name, _ in figures}, rows, videos, colors, differences, disputed
         )
         (temporary / "index.html").write_text(page(comparison, pictures), encoding="utf-8")
+
+
+def _write_verdict(comparison: Comparison, verdict: Verdict, folder: Path) -> None:
+    best, found = comparison.recipe(verdict.best or ""), verdict.difference
+    gain = {"gain": round(found.gain, 4), "margin": round(found.margin, 4), "answer": found.words} if found else {}
+    seed = best and min(best.runs)  # the scores do not choose it
+    write_json(folder / VERDICT, {"best": verdict.best, "seed": seed, **gain, "sentences": [*verdict.sentences]})
+    for k, each in enumerate(verdict.disputed):
+        (images := folder / TO_LABEL / "images").mkdir(parents=True, exist_ok=True)
+        (images / f"{'abcdefgh'[k]}.jpg").write_bytes(each.jpeg)
 
 
 def csv_text(comparison: Comparison) -> str:

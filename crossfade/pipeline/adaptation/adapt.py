@@ -23,6 +23,7 @@ from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.given_labels import STREETS, GivenLabels, Places, names_streets, paths_of
 from crossfade.datasets.source_folder import source_config
+from crossfade.datasets.test_set import describe_test_set
 from crossfade.labels.classes.formats.typed import as_typed
 from crossfade.labels.overview import SHEET
 from crossfade.media.folders import is_hidden
@@ -60,7 +61,7 @@ from crossfade.training.config import Runtime
 
 _log = logging.getLogger(__name__)
 
-NOT_OF_THE_MODEL = ("minutes", "steps", "model", "teacher", "student", "flip", "distill", "memory")
+NOT_OF_THE_MODEL = ("minutes", "steps", "model", "teacher", "student", "flip", "distill", "memory", "test")
 """The arguments that `crossfade.load_model` does not take, besides the labels."""
 GPU_BYTES_IN_16_BITS, GPU_BYTES_IN_FLOAT32 = 6 * 10**9, 10 * 10**9
 """The free memory for the budget `gpu`: 1.5 times what its weights and one step need at least."""
@@ -88,6 +89,7 @@ def adapt_footage(
     flip: bool | None = None,
     distill: bool | None = None,
     memory: bool | None = None,
+    test: str | Path | None = None,
 ) -> Adapted:
     """Adapt a model to videos and write it, with a page and a before/after video, to a folder.
 
@@ -104,7 +106,7 @@ def adapt_footage(
         classes: as in `crossfade.adapt`; with the name or folder of a model of one's own, the names of its classes.
         model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.
         videos, out, minutes, seed, force, steps, teacher, source, labels, table, student, budget, flip, distill,
-            memory: as in `crossfade.adapt`.
+            memory, test: as in `crossfade.adapt`.
 
     Raises:
         UserError: a video cannot be read, `out` holds something else or another process works in it, there is too
@@ -114,7 +116,7 @@ def adapt_footage(
     typed = {
         "minutes": None if minutes == DEFAULT_MINUTES else minutes, "steps": steps, "model": model, "classes": classes,
         "model_options": model_options, "teacher": teacher, "source": source, "labels": labels, "table": table,
-        "student": student, "flip": flip, "distill": distill, "memory": memory,
+        "student": student, "flip": flip, "distill": distill, "memory": memory, "test": test,
     }  # fmt: skip
     earlier, values, data = _going_on(out, flat(typed))
     data = data.with_options(source, labels, table)
@@ -125,7 +127,8 @@ def adapt_footage(
     patterns, batches = with_earlier_videos(patterns, last)
     opened, _ = open_videos(patterns)
     data, source_table, train_labels = data.resolved(start.space, opened, batches)
-    footage = FootageConfig(videos=tuple(patterns), batches=batches, train_labels=train_labels)
+    scored = next((each.absolute() for each in paths_of(values.get("test"))), None)
+    footage = FootageConfig(videos=tuple(patterns), batches=batches, train_labels=train_labels, test=scored)
     own = source_config(folders, source_table) if (folders := paths_of(values.get("source"))) else None
     # The first batch decides, so that its frames are read at the same size again.
     first = [each.size for k, each in enumerate(opened.values()) if not batches or batches[k] == min(batches)]
@@ -140,7 +143,8 @@ def adapt_footage(
             seed=seed, flip=values.get("flip"), distill=bool(values.get("distill")), memory=bool(values.get("memory")),
         )  # fmt: skip
         plan = make_plan(given)
-        for line in (*plan.reasons, *describe_flips(start.space.classes, given.flip, "--flip")):
+        said = [*describe_test_set(footage, start.space), *plan.reasons]
+        for line in (*said, *describe_flips(start.space.classes, given.flip, "--flip")):
             print(line, flush=True)
         if start.is_street and given.has_street_classes and "source" not in values:
             print(f"there is no source, so the model may forget: --source {STREETS} mixes synthetic scenes in")

@@ -42,7 +42,7 @@ class Arguments(NamedTuple):
             values["source"] = [
                 str(self.directory / each if (self.directory / each).exists() else each) for each in folders
             ] + [STREETS] * names_streets(values["source"])
-        for name in values.keys() & {"model", "teacher", "classes"}:
+        for name in values.keys() & {"model", "teacher", "classes", "test"}:
             path, *others = values[name] if isinstance(values[name], list) else [values[name]]
             if not others and (name != "classes" or Path(path).suffix) and os.path.lexists(self.directory / path):
                 values[name] = [str(self.directory / path)] if name == "classes" else str(self.directory / path)

@@ -64,13 +64,13 @@ def compare(
     """
     models = [model.without_memory() for model in ([after] if before is None else [before, after])]
     pair, classes, device = project.pair, after.classes, project.runtime.device
-    places = _compared_frames(pair.evaluation, taught)
-    changes = Changes.of(models, pair.evaluation, places, pair.class_pixels, device, pair.target)
+    places = _compared_frames(pair.held_out, taught)
+    changes = Changes.of(models, pair.held_out, places, pair.class_pixels, device, pair.target)
     labels, other, reference, agreement = changes.labels, changes.labels[0], None, None
     if fitted is not None:
         teacher = load_fitted(fitted, project.context)
         voted = None if before is None else vote_on(pair, project.params, project.seed, teacher, project.context)
-        reference = _reference(teacher, voted, pair.evaluation, places, labels[0])
+        reference = _reference(teacher, voted, pair.held_out, places, labels[0])
         agreement = _mean_iou(labels, reference, len(classes))
         other = np.where(reference == IGNORE, other, reference) if before is None else other
     findings = Findings(
@@ -107,7 +107,7 @@ def vote_on(pair: DomainPair, params: Params, seed: int, teacher: Teacher, conte
     folders = (pair.workspace.pretrained(pair.name, name, seed) for name in params.networks)
     if (folder := next((each for each in folders if can_vote(pair, each)), None)) is None:
         return None
-    student, held_out = Student.of(load_model(folder, pair.label_space).network, context), pair.evaluation
+    student, held_out = Student.of(load_model(folder, pair.label_space).network, context), pair.held_out
     candidates = {name: CANDIDATES[name]({SOURCE_MODEL: student}, pair.class_pixels) for name in VOTE.candidates}
     predict = cache(Predictor(candidates, teacher, held_out, student.coarse(held_out).size).predict)
     places = _compared_frames(held_out)

@@ -5,12 +5,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from crossfade.core.device import choose_device
 from crossfade.core.files import read_json
 from crossfade.core.migrations.results import remove_replaced
 from crossfade.data.dataset import fitted_size
 from crossfade.data.labels_apart import labeled_elsewhere
 from crossfade.datasets.footage.index import SELECTION
+from crossfade.evaluation.difference import paired_difference
+from crossfade.evaluation.frames import read_counts
 from crossfade.evaluation.report.page import PictureRow
+from crossfade.evaluation.report.verdict import class_sentences, gain_sentence
 from crossfade.evaluation.tradeoff import Tradeoff
 from crossfade.media.video.source import FrameSource
 from crossfade.models.checkpoint_io import Model
@@ -32,7 +36,9 @@ from crossfade.pipeline.adaptation.write import (
     write_models,
     write_teacher,
 )
-from crossfade.pipeline.config.students import ADAPTED, DISTILLED, MEMORY, TEACHER
+from crossfade.pipeline.best import read_verdict
+from crossfade.pipeline.config.students import ADAPTED, CONTROL, DISTILLED, MEMORY, PAIR, TEACHER
+from crossfade.pipeline.evaluate import score_model
 from crossfade.pipeline.teach import as_inputs, located_answers
 from crossfade.pipeline.workspace import LEFT_OUT
 from crossfade.teachers.answers.file import ANSWERS, mark_taught
@@ -89,11 +95,12 @@ def deliver(
     after = as_adapted(start, paths, labels, project)
     before = start.model and replace(start.model, size=fitted_size(videos[paths[0]].size, start.model.size))
     before = as_control(after, project) if beside_control else before
-    taught = [point.place for point in located.labeled.values()] + labeled_elsewhere(clips.root, pair.evaluation.videos)
+    taught = [point.place for point in located.labeled.values()] + labeled_elsewhere(clips.root, pair.held_out.videos)
     findings, changes = compare(before, after, None if beside_control else parts.teacher, project, taught)
     small = project.model(DISTILLED) if _is_trained(project, DISTILLED) else None
-    tradeoff = Tradeoff.of(after, small, pair.evaluation, videos[paths[0]], device) if small else None
+    tradeoff = Tradeoff.of(after, small, pair.held_out, videos[paths[0]], device) if small else None
     used, has_memory = learned(located.labeled, clips, labels.summary), _is_trained(project, MEMORY)
+    scored, gain = _on_test_set(project, None if beside_control else before)
     with replacing_result(out) as new:
         filmed = None if beside_control else before  # two models on DINOv2 would double the time
         shown = write_before_after(paths[0], filmed, after, new / VIDEO, device, paths[1:])
@@ -111,7 +118,7 @@ def deliver(
             out, new, findings, shown, paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else ""),
             read_json(clips.root / SELECTION)["sentences"] + located.sentences,
             describe_teacher(labels.summary, pair.source is not None, start.model is not None), force, labels,
-            is_corrected=bool(used or pair.labeled_target.labeled_frames),
+            is_corrected=bool(used or pair.labeled_target.labeled_frames), scored=scored, gain=gain,
         )  # fmt: skip
         write_history(out, new, as_inputs(located.labeled.values()))
         keep_previous(out, new)
@@ -125,6 +132,22 @@ def deliver(
         distilled=model_folder(out, "distilled") if small else None, tradeoff=tradeoff,
         memory=model_folder(out, "memory") if has_memory else None,
     )  # fmt: skip
+
+
+def _on_test_set(project: Project, given: Model | None) -> tuple[list[str], tuple[float, float] | None]:
+    """Return the project's verdict, or that beside a `given` model, and any gain on a test set with its margin."""
+    verdict, test = read_verdict(project.place, PAIR), project.pair.test
+    if test is None:  # the result says itself which model it holds
+        return verdict["sentences"][:-1] if CONTROL in project.params.recipes and given is None else [], None
+    if given is None:
+        return verdict["sentences"], (verdict["gain"], verdict["margin"]) if "gain" in verdict else None
+    before = score_model(given.with_steady(True), project.pair.evaluation, choose_device(project.runtime.device))
+    after = read_json(project.place.metrics(PAIR, ADAPTED, project.seed))
+    counts = read_counts(project.place.evaluation(PAIR, ADAPTED, project.seed))
+    found = paired_difference([counts], [before.by_frame]) if len(counts) > 1 else None
+    both = {ADAPTED: 100 * after["miou"], "source model": 100 * before.metrics["miou"]}
+    changes = {name: iou - before.metrics["iou"][name] for name, iou in after["iou"].items() if iou is not None}
+    return [gain_sentence(found, both), *class_sentences(changes)], (found.gain, found.margin) if found else None
 
 
 def _is_trained(project: Project, recipe: str) -> bool:

@@ -27,6 +27,7 @@ from crossfade.datasets.inspection import (
 from crossfade.datasets.own_lists import describe_other_list
 from crossfade.datasets.source_folder import source_config
 from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
+from crossfade.datasets.test_set import describe_test_set
 from crossfade.evaluation.report.comparison import ORACLE
 from crossfade.labels.classes.id_table import is_file_table
 from crossfade.labels.classes.source_classes import source_classes
@@ -125,6 +126,8 @@ def plan_experiment(
         said.append(f"  `{ADAPTED}` is fine-tuned on these labels, which are never scored")
     labels = read_classes_at_full_size(known.labels, LabelReader(known.labels, known.reader.table), space)
     folder, opened = _target_folder(target, found, budget == "gpu")
+    folder = folder.model_copy(update={"test": target.test.resolve()}) if target.test else folder
+    said += describe_test_set(folder, checked)
     shapes = [each.size for each in opened] or found.sizes
     if (has_oracle := ORACLE in others) and (found.reader is None or trained):
         raise UserError(
@@ -165,11 +168,11 @@ def plan_experiment(
     if others:
         said.append(f"beside it, {params.training_of(CONTROL).steps} steps each: {', '.join([CONTROL, *others])}")
     assumed = None
-    if found.reader is None:
+    if found.reader is None and target.test is None:
         which = "other labels" if trained else "labels"
         said.append(
-            f"the target has no {which}, so the table will have no mIoU: to get one, label some of its images like "
-            "those of the source, and put these PNGs into labels/ there, or name their folder by --target-labels"
+            f"the target has no {which}, so the table will have no mIoU: to get one, give a folder of labeled "
+            "pictures by --test, or labels of some of its frames by --target-labels"
         )
     labeled = shown.get("--labels", found)
     if target.table is None and labeled.reader is not None and not labeled.reader.is_named:

@@ -213,7 +213,7 @@ def _of_project(workspace: Workspace, device: str | None) -> "_Adaptation":
     footage = footage_of(data, find_files(data)) if isinstance(data, OwnFolderConfig) else data
     videos = [path.absolute() for path in open_videos(footage.patterns)[0]] if footage else []
     clips, seen = domains.target_with_labels.videos, params.teachers[name].frames
-    scored = domains.evaluation.videos if footage else ()
+    scored = domains.held_out.videos if footage else ()
     tuned = _fine_tuned([workspace.model(pair, recipe, seed) for recipe in params.recipes], context)
     return _Adaptation(domains.target, clips, teacher, seen, labels, videos, data.rate, scored, tuned)
 

@@ -300,7 +300,6 @@ def _sections(values: Values, given: Given, data_sets: Values) -> Values:
     source = SOURCE if SOURCE in data_sets else NO_SOURCE
     pair: Values = {"source": source, "target": target, "label_space": space.name}
     pair |= {"size": values["size"], "evaluate_on": given.scored} | ({} if given.flip is None else {"flip": given.flip})
-    pair["evaluation"] = {"domain_gap": False}  # it takes minutes with DINOv2
     return {
         "seeds": [given.seed],
         "pairs": {PAIR: pair},

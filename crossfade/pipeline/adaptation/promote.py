@@ -34,7 +34,7 @@ def promote(workspace: Workspace, params: Params, name: str, model: str | None =
         UserError: there is no model, or the pair is not indexed.
     """
     pair = indexed_pair(workspace, params, name)
-    register_candidate(pair, params, model)
+    register_candidate(pair, model)
     known = aliases(name)
     if CANDIDATE not in known:
         raise UserError(f"no version of {name} has the alias '{CANDIDATE}' in MLflow: give it to the one to promote")
@@ -75,7 +75,7 @@ def _by_labels(pair: DomainPair, before: Model, after: Model) -> Verdict | None:
         return None
     found = difference(*(score_model(each, pair.evaluation, choose_device(None)) for each in (after, before)))
     answer: Answer = "no clear difference" if found.words == NO_DIFFERENCE else "better" if found.gain > 0 else "worse"
-    return Verdict(answer, found.gain, found.margin, (f"{labeled} labeled frames of '{pair.config.evaluate_on}'",))
+    return Verdict(answer, found.gain, found.margin, (f"{labeled} labeled frames",))
 
 
 def judge_on_pair(pair: DomainPair, params: Params, seed: int, before: Model, after: Model) -> Verdict:
@@ -93,5 +93,5 @@ def judge_on_pair(pair: DomainPair, params: Params, seed: int, before: Model, af
     else:
         return Verdict.without_labels(0.0, ("the project has fitted no teacher to compare the two models with",))
     voted = vote_on(pair, params, seed, teacher, context)
-    verdict = judge(before, after, teacher, pair.evaluation, None, voted, pair.class_pixels, pair.target)
+    verdict = judge(before, after, teacher, pair.held_out, None, voted, pair.class_pixels, pair.target)
     return replace(verdict, reasons=(*verdict.reasons, f"the teacher is {name}"))

@@ -9,13 +9,13 @@ from pydantic import model_validator
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_note, write_json
+from crossfade.core.results import REPORT as REPORT
 from crossfade.core.validation import Section, validated
 from crossfade.evaluation.changes import ClassChange, Scores, describe, mean_consistency
 from crossfade.evaluation.report.tables import Cell, Column, Row, Table
 from crossfade.pipeline.adaptation.layout import Choice
 from crossfade.pipeline.adaptation.verdict import UNKNOWN, Answer, Verdict
 
-REPORT = "report.json"
 MAX_LOST_CONSISTENCY = 10.0
 """A model that has lost more percentage points of its mean scale consistency has been harmed by adapting."""
 
@@ -159,6 +159,8 @@ class Report(Section):
         taught: sentences on what the student has learned from.
         kept: the model that the folder holds.
         checksums: {file: SHA-256} of each of the two models.
+        scored: the sentences of the verdict on the two models.
+        gain: the gain in mIoU on a test set, and its margin.
     """
 
     format: Literal[1, 2, 3, 4] = 1
@@ -166,6 +168,8 @@ class Report(Section):
     taught: str
     kept: Choice
     checksums: dict[Choice, dict[str, str]] | None = None
+    scored: Sequence[str] = ()
+    gain: tuple[float, float] | None = None
 
     @model_validator(mode="before")
     @classmethod
@@ -187,12 +191,19 @@ class Report(Section):
 
     @property
     def verdict(self) -> Verdict:
-        """The verdict of the findings."""
-        return self.findings.verdict
+        """The verdict of the test set, or else of the findings."""
+        if self.gain is None:
+            return self.findings.verdict
+        gain, margin = self.gain
+        answer: Answer = "better" if gain > margin else "worse" if gain < -margin else "no clear difference"
+        return Verdict(answer, gain, min(margin, UNKNOWN - 1), tuple(self.scored[:1]))
 
     @property
     def summary(self) -> str:
         """Which model the folder holds and why."""
+        other = self.findings.header[0]
+        if self.gain is not None:
+            return f"The folder holds the {'adapted model' if self.kept == 'adapted' else other}."
         if self.findings.pretrained:
             found = "Whether adapting has helped is not known without labels"
             if self.findings.favored == "source":
@@ -204,6 +215,8 @@ class Report(Section):
             )
         if self.findings.has_source_model:
             return self.verdict.summary(self.kept == "adapted")
+        if self.scored:
+            return "The folder holds a new model for your classes. There is no source model to compare it with."
         return (
             "The folder holds a new model for your classes. There is no source model to compare it with, and its mIoU "
             "is not known: look at the pictures."

@@ -52,20 +52,27 @@ def write_result(
     force: bool,
     labels: PseudoLabels,
     is_corrected: bool = False,
+    scored: Sequence[str] = (),
+    gain: tuple[float, float] | None = None,
 ) -> Report:
     """Choose one of the two models in `new`, which will replace the result in `out`, and add the report and the page.
 
     `footage` and `taught` are sentences for the page, which also shows the pseudo-`labels`. `force` keeps the adapted
     model whatever the verdict is. `is_corrected` says that it has learned from labeled frames or answers.
+    `scored` and `gain` are those of `Report`.
     """
     force = force or not findings.has_source_model
     # What a person has labeled or taught outweighs a loss of scale consistency.
     favored: Choice = "adapted" if findings.pretrained and is_corrected else findings.favored
+    if gain is not None:
+        favored = "source" if gain[0] < -gain[1] else "adapted"
     flicker = {"flicker": shown.flicker and Scores.of(shown.flicker), "smoothed": shown.smoothed}
     report = Report(
         format=4,
         findings=findings.model_copy(update=flicker),
         taught=taught,
+        scored=scored,
+        gain=gain,
         kept="adapted" if force else favored,
         # The model card is the user's to edit.
         checksums={which: checksums(model_folder(new, which), without=[CARD]) for which in _choices(findings)},
@@ -122,4 +129,5 @@ def _section(out: Path, report: Report) -> Markup:
             "Every held-out clip has labels or answers that were learned, so these frames may flatter the adapted "
             "model."
         )
-    return result_section(report.summary, [*findings.warnings(out), *advice], report.table())
+    first, *others = *report.scored, report.summary
+    return result_section(first, [*others, *findings.warnings(out), *advice], report.table())

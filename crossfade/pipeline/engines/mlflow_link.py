@@ -1,19 +1,36 @@
-"""The link to a domain pair's runs in MLflow, sorted by mIoU."""
+"""The link to a domain pair's runs in MLflow, sorted by mIoU, which is printed beside its verdict."""
 
 import json
 import logging
+from importlib.util import find_spec
 
+from crossfade.core.environment import is_on
 from crossfade.core.errors import first_line, without_credentials
+from crossfade.pipeline.best import verdict_text
+from crossfade.pipeline.workspace import Workspace
 from crossfade.training.tracking.database import database_file, tracking_uri
+from crossfade.training.tracking.send import quiet_environment
 
 _log = logging.getLogger(__name__)
 
 LOCAL_UI = "http://127.0.0.1:5000"
 """The address at which `mlflow ui` serves a project that has no tracking server."""
 
-MIOU = "metrics.`eval/miou`"
-VIEW = {"orderByKey": MIOU, "orderByAsc": False, "selectedColumns": ["attributes.`Duration`", MIOU]}
-"""The shared view of MLflow's experiment page, which sorts runs by mIoU; it is stored as a tag of the experiment."""
+MIOU = "metrics.`mIoU`"
+VIEW = {
+    "orderByKey": MIOU,
+    "orderByAsc": False,
+    "searchFilter": "tags.stage = 'adapt'",  # a sorted table does not nest runs
+    "selectedColumns": [MIOU, "metrics.`gain`", "metrics.`TC`", "attributes.`Duration`"],
+}
+"""The shared view of MLflow's experiment page with the recipes' runs by mIoU; it is a tag of the experiment."""
+
+
+def print_verdict(pair: str) -> None:
+    """Print the link to the runs of a pair of the present project, and then its verdict."""
+    if is_on("CROSSFADE_TRACKING", default=True) and find_spec("mlflow") and (link := link_to_runs(pair)):
+        print(f"runs:   {link}{'' if has_server() else '   (type mlflow ui first)'}")
+    print(f"\n{verdict_text(Workspace(), pair)}", flush=True)
 
 
 def has_server() -> bool:
@@ -26,6 +43,7 @@ def link_to_runs(pair: str) -> str | None:
     uri = tracking_uri()
     if (database := database_file(uri)) is not None and not database.is_file():
         return None
+    quiet_environment()
     from mlflow import MlflowClient
 
     try:

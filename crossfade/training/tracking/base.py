@@ -8,6 +8,8 @@ import numpy as np
 
 Status = Literal["FINISHED", "FAILED", "KILLED"]
 """How a run ended."""
+NOTE, COLOR = "mlflow.note.content", "mlflow.runColor"
+"""The tags with a description in Markdown, and with the color of a run in charts."""
 
 
 class Tracker:
@@ -21,6 +23,18 @@ class Tracker:
 
     def metrics(self, values: Mapping[str, float], step: int = 0) -> None:
         """Log scalars for a step."""
+
+    def scores(self, values: Mapping[str, float]) -> None:
+        """Log results of the run that describe its model too."""
+
+    def annotate(self, run: str, scores: Mapping[str, float], tags: Mapping[str, str]) -> None:
+        """Add scores and tags to another run of the experiment, which is named as `close` returned it."""
+
+    def describe_experiment(self, markdown: str) -> None:
+        """Replace the description of the run's experiment, unless a person has written it."""
+
+    def nest(self) -> None:
+        """Put the run below the one that holds the steps which recipes share."""
 
     def parameters(self, values: Mapping[str, Any]) -> None:
         """Log the parameters of the run; nested mappings become dotted names."""

@@ -8,12 +8,17 @@ from pathlib import Path
 from typing import Any
 
 from crossfade.core.lease import lease
+from crossfade.training.tracking.base import COLOR, NOTE
 from crossfade.training.tracking.database import ARTIFACTS
-from crossfade.training.tracking.model import upload_model
+from crossfade.training.tracking.model import model_of, upload_model
 from crossfade.training.tracking.spool import Spool, project
 
 PROVISIONAL_NAME_TAG = "crossfade.run"
 """The tag that holds a run's provisional name, which identifies it until the server has assigned an id."""
+SHARED = "shared steps"
+"""The name of the run below which pretrainings, teachers and comparisons are nested."""
+OWN_NOTE = "mlflow.crossfade.description"
+"""The tag of an experiment with the description that crossfade has given it; MLflow hides tags with this prefix."""
 
 _log = logging.getLogger(__name__)
 
@@ -40,12 +45,56 @@ def _run(
         spool.run = id
     else:
         with lease(spool.path.parent):  # otherwise two processes could both create the run
-            found = client.search_runs([place], f"tags.`{PROVISIONAL_NAME_TAG}` = '{id}'", max_results=1)
-            run = (
-                found[0] if found else client.create_run(place, time, {PROVISIONAL_NAME_TAG: id, **(tags or {})}, name)
+            run = _named(client, place, id) or client.create_run(
+                place, time, {PROVISIONAL_NAME_TAG: id, **(tags or {})}, name
             )
         spool.run = run.info.run_id
     client.update_run(spool.run, status="RUNNING")
+
+
+def _named(client: Any, experiment: str, name: str) -> Any:
+    """Find the active run that has a provisional name, or None."""
+    return next(
+        iter(client.search_runs([experiment], f"tags.`{PROVISIONAL_NAME_TAG}` = '{name}'", max_results=1)), None
+    )
+
+
+def _nest(client: Any, spool: Spool) -> None:
+    own = client.get_run(spool.run).info
+    with lease(spool.path.parent):
+        if (parent := _named(client, own.experiment_id, SHARED)) is None:
+            tags = {PROVISIONAL_NAME_TAG: SHARED, COLOR: "#9aa3ad"}
+            parent = client.create_run(own.experiment_id, own.start_time, tags, SHARED)
+            client.set_terminated(parent.info.run_id, end_time=own.start_time)
+    client.set_tag(spool.run, "mlflow.parentRunId", parent.info.run_id)
+
+
+def _description(client: Any, spool: Spool, text: str) -> None:
+    experiment = client.get_experiment(client.get_run(spool.run).info.experiment_id)
+    if experiment.tags.get(NOTE, "") == experiment.tags.get(OWN_NOTE, ""):
+        for tag in (NOTE, OWN_NOTE):
+            client.set_experiment_tag(experiment.experiment_id, tag, text)
+
+
+def _scores(
+    client: Any,
+    spool: Spool,
+    values: dict[str, float],
+    time: int,
+    run: str | None = None,
+    tags: dict[str, str] | None = None,
+) -> None:
+    from mlflow.entities import Metric, RunTag
+
+    found = client.get_run(spool.run)
+    if run is not None:
+        found = client.get_run(run) if is_there(client, run) else _named(client, found.info.experiment_id, run)
+    if found is not None:  # the user may have deleted it
+        model = model_of(client, found.info.experiment_id, found.info.run_id)
+        metrics = [
+            Metric(name, value, time, 0, model_id=getattr(model, "model_id", None)) for name, value in values.items()
+        ]
+        client.log_batch(found.info.run_id, metrics, tags=[RunTag(*each) for each in (tags or {}).items()])
 
 
 def _experiment(client: Any, name: str) -> str:
@@ -126,7 +175,8 @@ def _end(client: Any, spool: Spool, status: str, time: int | None = None) -> Non
 
 SEND: dict[str, Callable[..., None]] = {
     "run": _run, "metrics": _metrics, "parameters": _parameters, "tags": _tags, "data_set": _data_set,
-    "figure": _figure, "table": _table, "file": _file, "model": _model, "end": _end,
+    "figure": _figure, "table": _table, "file": _file, "model": _model, "end": _end, "nest": _nest,
+    "scores": _scores, "description": _description,
 }  # fmt: skip
 """The function that sends each kind of entry."""
 WITH_FILES = ("figure", "table", "file", "model")

@@ -77,6 +77,22 @@ class MlflowTracker(Tracker):
         kept = {name: float(value) for name, value in values.items()}
         self._add("metrics", values=kept, step=step, time=_now())
 
+    def scores(self, values: Mapping[str, float]) -> None:
+        """Queue metrics of the run and of its model."""
+        self._add("scores", values={name: round(float(value), 2) for name, value in values.items()}, time=_now())
+
+    def annotate(self, run: str, scores: Mapping[str, float], tags: Mapping[str, str]) -> None:
+        """Queue scores and tags for another run."""
+        self._add("scores", values=dict(scores), time=_now(), run=run, tags=dict(tags))
+
+    def describe_experiment(self, markdown: str) -> None:
+        """Queue the experiment's description."""
+        self._add("description", text=markdown)
+
+    def nest(self) -> None:
+        """Queue the run's parent."""
+        self._add("nest")
+
     def parameters(self, values: Mapping[str, Any]) -> None:
         """Queue the run's parameters; nested mappings become dotted names."""
         self._add("parameters", values={name: str(value)[:500] for name, value in flattened(values).items()})
@@ -169,8 +185,9 @@ class TrackedRun:
 def tracked_run(
     experiment: str, run_name: str, track: bool, tags: Mapping[str, Any], parameters: Mapping[str, Any]
 ) -> Iterator[TrackedRun]:
-    """Record a `with` block as a run that ends as FINISHED, FAILED or KILLED; `track=False` records nothing."""
+    """Record a `with` block as a shared step that ends as FINISHED, FAILED or KILLED, if it is to `track`."""
     run = TrackedRun(open_tracker(experiment, run_name) if track else NoTracker())
+    run.tracker.nest()
     run.tracker.tags({key: str(value) for key, value in tags.items()})
     run.tracker.parameters(parameters)
     try:

@@ -49,7 +49,7 @@ def upload_model(
     if whole_weights(description) != weights:
         raise UserError(f"{folder} holds another model now")
     known = client.get_run(run)
-    model_id = _logged_model(client, known.info.experiment_id, run, place, weights)
+    model_id = _logged_model(client, known, place, weights)
     about = Model(run_id=run, model_id=model_id, signature=infer_signature(["picture"], ["mask"]) if signed else None)
     with TemporaryDirectory() as name:
         data, code, model = Path(name, "data", folder.name), Path(name, "code"), Path(name, "model")
@@ -68,20 +68,29 @@ def upload_model(
     return model_id
 
 
-def _logged_model(client: Any, experiment: str, run: str, name: str, weights: str) -> str | None:
-    """Return the id of a new logged model, or of that of a repeated upload; None if the server has no such models."""
+def model_of(client: Any, experiment: str, run: str, name: str = PLACE) -> Any:
+    """Return a run's newest logged model of a name; None if it has none, and False if the server has no such models."""
     from mlflow.exceptions import MlflowException
 
     wanted = f"name = '{name}' AND tags.`{RUN_TAG}` = '{run}'"
     try:
-        newest = client.search_logged_models([experiment], wanted, max_results=1)
+        return next(iter(client.search_logged_models([experiment], wanted, max_results=1)), None)
     except MlflowException as error:
         if error.error_code != "ENDPOINT_NOT_FOUND":
             raise
+        return False
+
+
+def _logged_model(client: Any, run: Any, name: str, weights: str) -> str | None:
+    """Return the id of a new logged model, or of that of a repeated upload; None if the server has no such models."""
+    experiment, number = run.info.experiment_id, run.info.run_id
+    if (newest := model_of(client, experiment, number, name)) is False:
         return None
-    if newest and newest[0].tags.get(WEIGHTS_TAG) == weights:
-        return str(newest[0].model_id)
-    return str(client.create_logged_model(experiment, name, run, {RUN_TAG: run, WEIGHTS_TAG: weights}).model_id)
+    if newest and newest.tags.get(WEIGHTS_TAG) == weights:
+        return str(newest.model_id)
+    parameters = run.data.params | {key: run.data.tags[key] for key in ("recipe", "seed") if key in run.data.tags}
+    tags = {RUN_TAG: number, WEIGHTS_TAG: weights}
+    return str(client.create_logged_model(experiment, name, number, tags, parameters).model_id)
 
 
 def _copy_without(folder: Path, copy: Path, description: dict[str, Any], frozen: tuple[str, ...]) -> None:
