@@ -283,15 +283,13 @@ def shoot_lesson(folder: str) -> None:
 
 
 def shoot_mlflow(url: str) -> None:
-    """Take a screenshot of the charts that compare the runs of the experiment `belt`."""
+    """Take a screenshot of the table to which the demo's printed link leads."""
     found = _request(f"{url}/api/2.0/mlflow/experiments/get-by-name?experiment_name=belt")
     experiment = found["experiment"]["experiment_id"]
-    with browser_page(1400, 760) as page:
-        view = urllib.parse.urlencode({"orderByKey": "metrics.`eval/miou`", "compareRunsMode": "CHART"})
-        page.goto(f"{url}/#/experiments/{experiment}/runs?{view}&workflowType=machine_learning")
+    with browser_page(1400, 620) as page:
+        page.goto(f"{url}/#/experiments/{experiment}/runs?viewStateShareKey=miou&workflowType=machine_learning")
         page.get_by_text("adapted seed-0").first.wait_for()
         page.mouse.click(1364, 36)  # closes the side panel that MLflow opens on a first visit
-        page.get_by_placeholder("Search metric charts").fill("eval/miou$|eval/temporal_consistency$")
         save_screenshot(page, "mlflow-runs.png")
 
 

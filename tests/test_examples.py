@@ -29,6 +29,7 @@ pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).resolve().parents[1]
 EXAMPLES = ["new_dataset", "new_frame_model", "new_method", "new_metric", "new_teacher", "new_temporal_module"]
+STALE = ("pretrained/mine/seed-0/small/run.json", "pairs/mine/target.json", "models/mine/entropy/seed-0/run.json")
 METHOD = {"name": "confident_entropy", "threshold": 0.3, "class_balance": 0.0, "batch_norm": {"batches": 1}}
 PARAMS = {
     "extensions": EXAMPLES,
@@ -75,6 +76,13 @@ def test_a_project_with_everything_of_its_own(tmp_path, registries):
     assert 0 <= numbers["frequency_weighted_iou"] <= 1
     model = json.loads((tmp_path / "artifacts/models/mine/entropy/seed-0/model.json").read_text())["model"]
     assert (model["frame"]["kind"], model["temporal"]["kind"]) == ("small_unet", "running_average")
+
+    before = [(tmp_path / "artifacts" / name).read_text() for name in STALE]
+    with (tmp_path / "new_method.py").open("a") as file:
+        file.write("# edited\n")
+    crossfade_command("train", "--pair", "mine", "--recipe", "entropy")
+    after = [(tmp_path / "artifacts" / name).read_text() for name in STALE]
+    assert [a == b for a, b in zip(before, after, strict=True)] == [True, False, False]
 
 
 def test_a_teacher_of_ones_own_labels_the_target(tmp_path, registries):

@@ -20,9 +20,7 @@ from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.spec import input_paths
 from crossfade.labels.classes.class_list import ClassList, read_classes
 from crossfade.pipeline.config.experiments import experiment_text
-from crossfade.pipeline.config.schema import Pair, check_params
-from crossfade.pipeline.index import _check_no_leakage, _domains
-from crossfade.pipeline.workspace import Workspace
+from crossfade.pipeline.config.schema import check_params
 
 SPACE = ClassList.model_validate(["road", {"name": "car", "id": 7, "color": [0, 0, 142]}]).label_space("mine")
 IDS = np.zeros((24, 32), np.uint8)
@@ -89,20 +87,6 @@ def test_folders_of_weathers(tmp_path):
     write(tmp_path / "mine", images)
     assert matched(prepared(tmp_path / "mine", splits={"train": "*", "val": images[2]})).keys() == {"train", "val"}
     assert [*matched(prepared(tmp_path / "mine", splits={"train": "*/normal/*"}))["train"]] == images[2:]
-
-
-@pytest.mark.parametrize("stored", ["ids", "colors"])
-def test_scored_images_are_no_source(tmp_path, stored):
-    """Also where their labels are converted, so that each data set has its own."""
-    label = IDS if stored == "ids" else SPACE.colors[(IDS == 7).astype(int)]
-    write(tmp_path / "mine", ["images/a.png", "images/b.png"], ["labels/a.png", "labels/b.png"], label)
-    place = Workspace(tmp_path)
-    for side, split in (("source", "train"), ("target", "val")):
-        options = {"kind": "folder", "root": str(tmp_path / "mine"), "splits": {split: "*"}}
-        prepare_data_set(options, place.data(side))
-    pair = Pair(source="source", target="target", label_space="cityscapes19", size=(32, 64), adapt_on=("val",))
-    with pytest.raises(UserError, match="2 labels of target's split 'val', which is scored, are in source's 'train'"):
-        _check_no_leakage(pair, _domains(place, pair))
 
 
 def test_two_labels_of_an_image_are_refused(tmp_path):

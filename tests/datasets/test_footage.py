@@ -7,6 +7,7 @@ import cv2
 import numpy as np
 import pytest
 from helpers.beside import DATA
+from helpers.quick_adaptation import pan, write_video
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_json, write_png
@@ -278,3 +279,10 @@ def test_real_footage_is_divided(tmp_path):
     assert len(manifest.videos) >= 8
     assert {len(video.frames) for video in manifest.videos} == {12}
     assert all(video.size[0] == 480 for video in manifest.videos)
+
+
+def test_short_footage_is_kept_whole(tmp_path):
+    for name, frames in (("a", pan(0, 23)), ("b", pan(1, 3)), ("still", pan(2, 1) * 30)):
+        write_video(tmp_path / f"{name}.mp4", frames)
+    config = FootageConfig(videos=str(tmp_path / "*.mp4"), clip_frames=4, joined_frames=48)
+    assert sum(len(video.frames) for video in prepare(config, tmp_path / "footage").videos) == 56

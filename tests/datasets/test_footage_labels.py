@@ -214,26 +214,25 @@ def with_train_labels(root, numbers, scored=(30,)):
 
 
 def test_labels_to_train_on_are_apart_from_those_that_score(tmp_path):
-    manifest = prepare(with_train_labels(tmp_path, (5, 32)), tmp_path / "footage")
+    manifest = prepare(with_train_labels(tmp_path, (5, 36)), tmp_path / "footage")
     assert {place[:2] for place in labeled(manifest)} == {
         ("val", "000-labeled-000025"),
         ("train", "000-labeled-000000"),
-        ("train", "000-labeled-000031"),  # shorter, so that the scored clip's frames are in no other
+        ("train", "000-labeled-000031"),
     }
     every = [round(frame.time * 12) for video in manifest.videos for frame in video.frames]
     assert len(set(every)) == len(every)
 
 
 def test_a_frame_is_trained_on_or_scored(tmp_path):
-    with pytest.raises(UserError, match=r"more/drive_a_000030\.png of train_labels .* shows the same frame: remove"):
+    with pytest.raises(UserError, match=r"more/drive_a_000030\.png would be .* shows the same frame: remove"):
         prepare(with_train_labels(tmp_path, (5, 30)), tmp_path / "footage")
 
 
-@pytest.mark.parametrize("k", [20, 28, 32])
-def test_a_frame_on_either_side_of_a_scored_one_is_trained_on_with_a_warning(tmp_path, k, capsys):
-    manifest = prepare(with_train_labels(tmp_path, (k,)), tmp_path / "footage")
-    assert sorted(place[0] for place in labeled(manifest)) == ["train", "val"]
-    assert ("flatters the score" in capsys.readouterr().out) == (k != 20)
+@pytest.mark.parametrize("k", [25, 35])
+def test_a_frame_on_either_side_of_a_scored_one_is_refused(tmp_path, k):
+    with pytest.raises(UserError, match=r"less than 0\.5 s from it"):
+        prepare(with_train_labels(tmp_path, (k,)), tmp_path / "footage")
 
 
 def test_labels_to_train_on_alone(tmp_path):

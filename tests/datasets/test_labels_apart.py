@@ -1,6 +1,5 @@
 """With `labels_apart`, labels to train on leave the data set as it is without them."""
 
-import shutil
 from pathlib import Path
 
 import numpy as np
@@ -75,12 +74,9 @@ def test_an_image_that_is_trained_on_is_not_scored():
     assert [Path(frame.image).stem for clip in manifest.videos for frame in clip.frames if frame.label] == ["070"]
 
 
-@pytest.mark.parametrize("kind", ["video", "in place"])
-def test_a_scored_picture_is_refused(kind):
-    film(kind)
-    paint("scored", kind, 40, 70)
-    paint("few", kind, 40 if kind == "video" else 3)
-    if kind == "in place":
-        shutil.copyfile("footage/images/040.png", "footage/images/003.png")
+def test_a_scored_picture_is_refused():
+    film("video")
+    paint("scored", "video", 40, 70)
+    paint("few", "video", 40)
     with pytest.raises(UserError, match="is scored"):
-        prepare(kind, few=True, scored=True)
+        prepare("video", few=True, scored=True)

@@ -58,7 +58,7 @@ VSPW = "- wall ceiling sky instrument train - wall"
 PAIRS = {
     "synthia": (layouts.synthia, SYNTHIA, layouts.cityscapes, CITYSCAPES, "synthia12", "stcl"),
     "synthia_flattened": (flattened, SYNTHIA, train_ids, CITYSCAPES, "synthia12", "self_training"),
-    "viper_bdd": (layouts.viper, VIPER, layouts.bdd, BDD, "viper15", "stcl"),
+    "viper_bdd": (layouts.viper, VIPER, layouts.bdd_apart, BDD, "viper15", "stcl"),
     "camvid_full": (layouts.cityscapes, CITYSCAPES_ELEVEN, layouts.camvid_full, CAMVID, "camvid11", "stcl"),
     "camvid_segnet": (train_ids, CITYSCAPES_ELEVEN, segnet, SEGNET, "camvid11", "self_training"),
     "vspw": (layouts.vspw_twice, VSPW, layouts.vspw_twice, VSPW, "vspw124", "self_training"),

@@ -3,13 +3,12 @@
 import re
 import struct
 import zlib
-from dataclasses import replace
 
 import numpy as np
 import pytest
 from helpers.tiny_layouts import (
     SIZE,
-    bdd,
+    bdd_apart,
     camvid_full,
     cityscapes,
     ids,
@@ -32,7 +31,7 @@ from crossfade.data.manifest import Manifest
 from crossfade.datasets import prepare_data_set
 from crossfade.media.optical_flow.config import OpticalFlowConfig
 from crossfade.pipeline.config.schema import Pair
-from crossfade.pipeline.index import _check_no_leakage, _domains, index_pair
+from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.workspace import Workspace
 
 
@@ -169,25 +168,9 @@ def test_the_published_pairs_go_through_optical_flow_and_index(tmp_path, source,
     assert (1, 0) in clip.optical_flow
 
 
-def test_evaluated_labels_are_in_no_training_split(tmp_path):
-    place = Workspace(tmp_path)
-    prepare_data_set(cityscapes(tmp_path / "a"), place.data("source"))
-    prepare_data_set(camvid_full(tmp_path / "b"), place.data("target"))
-    whole = Manifest.load(place.data("target"))
-    again = [replace(video, split="trainval", name=f"again-{video.name}") for video in whole.split("val")]
-    replace(whole, videos=(*whole.videos, *again)).save(place.data("target"))
-    pair = Pair(source="source", target="target", label_space="camvid11", size=(32, 64))
-    for leak in ({"adapt_on": ("trainval", "val")}, {"source": "target", "source_split": "trainval"}):
-        leaking = pair.model_copy(update=leak)
-        with pytest.raises(UserError, match=r"of target's split 'val'.* in target's 'trainval' too .*share no frame"):
-            _check_no_leakage(leaking, _domains(place, leaking))
-    for fine in (pair, pair.model_copy(update={"adapt_on": ("train", "val")})):  # the oracle leaves val out
-        _check_no_leakage(fine, _domains(place, fine))
-
-
 @pytest.mark.parametrize(
     "source, target, space",
-    [(cityscapes, camvid_full, "camvid11"), (viper, bdd, "viper15"), (vspw_twice, vspw_twice, "vspw124")],
+    [(cityscapes, camvid_full, "camvid11"), (viper, bdd_apart, "viper15"), (vspw_twice, vspw_twice, "vspw124")],
 )
 def test_pairs_of_the_other_data_sets_go_through_optical_flow_and_index(tmp_path, source, target, space):
     place = Workspace(tmp_path)

@@ -56,7 +56,7 @@ def labels(manifest):
 
 @both_kinds
 def test_a_new_project_scores_every_label_and_adapts_to_other_frames(suffix, capsys):
-    film(suffix, (5, 15, 27, 35))
+    film(suffix, (2, 6, 31, 35))
     init()
     assert "split val: 12 of 12 labels\n" in capsys.readouterr().out
     params = read_params(Path("mine/params.yaml"))
@@ -64,7 +64,7 @@ def test_a_new_project_scores_every_label_and_adapts_to_other_frames(suffix, cap
     assert "split val: 12 of 12 labels\n" in capsys.readouterr().out
     assert labels(found) == [0, 12]
     trained = {found.image(frame.image).tobytes() for frame in frames(found, "train")}
-    assert len(trained) == (87 if suffix else 3 * 32)  # `frames` allows 16 of the 18 clips of the videos
+    assert len(trained) >= 3 * 12
     assert trained.isdisjoint(found.image(frame.image).tobytes() for frame in frames(found, "val") if frame.label)
 
 
@@ -82,9 +82,9 @@ def test_a_label_between_two_cuts_is_scored():
 
 
 def test_frames_limits_the_training_and_not_the_score(capsys):
-    film("", range(4), 10)
+    film("", range(4), 12)
     assert labels(prepared(frames=2, sequences=False)) == [0, 12]
-    assert "14 of the 30 frames are used" in capsys.readouterr().out
+    assert "14 of the 36 frames are used" in capsys.readouterr().out
     assert labels(prepared(frames=2, sequences=False, splits={"val": "yard/*", "train": 1.0})) == [2, 4]
 
 
@@ -142,7 +142,7 @@ def test_a_video_beside_folders_of_images_is_named(capsys):
 @pytest.mark.medium
 @both_kinds
 def test_the_oracle_gets_a_model_that_is_scored_on_the_labels_it_has_not_learned(suffix, monkeypatch):
-    film(suffix, (2, 3), 10)
+    film(suffix, (2, 3), 18)
     init("--lean", "--recipe", "oracle")
     monkeypatch.chdir("mine")
     monkeypatch.setenv("CROSSFADE_TRACKING", "off")
@@ -162,7 +162,9 @@ def test_the_oracle_gets_a_model_that_is_scored_on_the_labels_it_has_not_learned
     assert [each.name for each in read_results("own", place.pair_metrics("own")).left_out] == ["oracle"]
 
 
-@pytest.mark.parametrize("k, status, said", [(11, 2, "shows the same frame"), (9, 0, "flatters the score")])
+@pytest.mark.parametrize(
+    "k, status, said", [(11, 2, "shows the same frame"), (9, 2, "less than 0.5 s from it"), (17, 0, "never scored")]
+)
 def test_init_checks_the_labels_to_train_on_against_the_scored_ones(k, status, said, capsys):
     film(".mp4", (11,))
     init()

@@ -1,5 +1,7 @@
 """Tiny data sets in the published layouts and file formats."""
 
+from zlib import crc32
+
 import cv2
 import numpy as np
 import pytest
@@ -105,7 +107,7 @@ def cityscapes(root, labels="labelIds", images="leftImg8bit_sequence"):
     for split, city, number in (("train", "aachen", 19), ("val", "frankfurt", 294)):
         for k in range(number - 2, number + 1):
             path = root / f"{images}/{split}/{city}/{city}_000000_{k:06d}_leftImg8bit.png"
-            write(path, photo(k))
+            write(path, photo(crc32(city.encode()) + k))
         values = [7, 8, 11, 24, 25, 26, 33, 0] if labels == "labelIds" else [0, 1, 2, 11, 12, 13, 18, 255]
         tree, kind = ("gtFine_19", "labelIds") if labels == "gtFine_19" else ("gtFine", labels)
         write(root / f"{tree}/{split}/{city}/{city}_000000_{number:06d}_gtFine_{kind}.png", ids(values))
@@ -119,18 +121,27 @@ def bdd_frame(k: int) -> np.ndarray:
     return image[..., ::-1]
 
 
-def bdd(root, videos=("0004a4c0-d4dff0ad", "7d06fefd-f7be05a6"), length=309, turn=None):
+def bdd(root, videos=("0004a4c0-d4dff0ad", "7d06fefd-f7be05a6"), length=309, turn=None, flip_val=False):
+    def shown(k, split):
+        return bdd_frame(k)[::-1].copy() if flip_val and split == "val" else bdd_frame(k)
+
     for split, names in BDD_STILLS.items():
         for name in names:
-            write(root / f"images/10k/{split}/{name}.jpg", bdd_frame(307)[..., ::-1])
+            write(root / f"images/10k/{split}/{name}.jpg", shown(307, split)[..., ::-1])
             write(root / f"labels/sem_seg/masks/{split}/{name}.png", ids([0, 1, 10, 11, 13, 18, 255, 2]))
     for name in videos:
         path = root / f"videos/{'val' if name.startswith('7') else 'train'}/{name}.mp4"
         path.parent.mkdir(parents=True, exist_ok=True)
         with VideoWriter(path, 30) as writer:
             for k in range(length):
-                writer.add(bdd_frame(k) if turn is None else cv2.rotate(bdd_frame(k), turn))
+                image = shown(k, path.parent.name)
+                writer.add(image if turn is None else cv2.rotate(image, turn))
     return {"kind": "bdd", "root": str(root)}
+
+
+def bdd_apart(root):
+    """Its split val shows other pictures than train."""
+    return bdd(root, flip_val=True)
 
 
 def vspw(root):
@@ -140,7 +151,7 @@ def vspw(root):
         (root / f"{split}.txt").write_text("\n".join(videos) + "\n")
         for video in videos:
             for k in range(3):
-                image = cv2.resize(photo(k), VSPW_SIZES[video][::-1])
+                image = cv2.resize(photo(crc32(video.encode()) + k), VSPW_SIZES[video][::-1])
                 write(root / f"data/{video}/origin/{15 + 2 * k:08d}.jpg", image)
                 if split != "test":
                     mask = np.repeat(np.repeat(np.array(VSPW_IDS), 5)[None], VSPW_SIZES[video][0], 0)
@@ -180,8 +191,8 @@ def camvid_segnet(root, row=(11,), stills=SEGNET_STILLS):
     """The lists name files under another root; `row` are the columns of every label."""
     for split, names in stills.items():
         lines = []
-        for k, name in enumerate(names):
-            write(root / split / f"{name}.png", photo(k))
+        for name in names:
+            write(root / split / f"{name}.png", photo(crc32(name.encode())))
             write(root / f"{split}annot/{name}.png", ids(row).astype(np.uint8))
             lines.append(f"/SegNet/CamVid/{split}/{name}.png /SegNet/CamVid/{split}annot/{name}.png")
         (root / f"{split}.txt").write_text("\n".join(lines) + "\n")

@@ -93,7 +93,7 @@ def index(folder: Path) -> np.ndarray:
     """What the index of a pair counts."""
     workspace, pair = Workspace(folder), _pair()
     for name in pair.data_sets:
-        _manifest(folder / "raw" / name, name).save(workspace.data(name))
+        _manifest(folder / "raw" / name, name, is_flipped=name == pair.target).save(workspace.data(name))
         write_optical_flow(workspace.optical_flow(name), 8, (32, 48))
     index_pair(workspace, "toys", pair)
     source, target = (read_json(workspace.side("toys", side)) for side in (SOURCE, TARGET))
@@ -316,8 +316,11 @@ def stored() -> dict[str, np.ndarray]:
         return dict(known)
 
 
-def _manifest(root: Path, name: str) -> Manifest:
-    return replace(video_on_disk(root, optical_flow=False).manifest, data_set=name, labels="camvid11")
+def _manifest(root: Path, name: str, is_flipped: bool = False) -> Manifest:
+    manifest = video_on_disk(root, optical_flow=False).manifest
+    for file in root.glob("video/?.png") if is_flipped else ():
+        cv2.imwrite(str(file), cv2.imread(str(file))[::-1])
+    return replace(manifest, data_set=name, labels="camvid11")
 
 
 def _pair() -> Pair:

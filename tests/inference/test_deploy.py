@@ -87,6 +87,17 @@ def test_labels_agree_with_predict_at_any_aspect_ratio(runtime, least, model, tm
         assert (run(tensor(frame))[0][0].numpy() == expected).mean() > least
 
 
+@pytest.mark.parametrize("shape", [(SIZE[0], SIZE[1] // 3), (SIZE[0] // 2, SIZE[1])])
+def test_a_graph_of_one_size_pads_frames_of_another_shape(shape, model, tmp_path):
+    needs("onnx")
+    assert main(["export", "toy", "--out", str(tmp_path / "graph.onnx")]) == 0
+    frame, padded = image(shape), np.full((*SIZE, 3), 128, np.uint8)
+    padded[: shape[0], : shape[1]] = frame
+    graph = cf.load_model(tmp_path / "graph.onnx").network.frame
+    found = graph(tensor(frame)).logits.argmax(1)[0].numpy()
+    assert (found == cf.predict(model, padded, device="cpu").labels[: shape[0], : shape[1]]).mean() > 0.97
+
+
 @pytest.mark.parametrize(("size", "is_int8"), [(None, False), (SIZE, False), (SIZE, True)])
 def test_labels_are_the_same_in_opencv(size, is_int8, model, video, tmp_path):
     padded = next(layer for layer in model.network.modules() if isinstance(layer, torch.nn.Conv2d))

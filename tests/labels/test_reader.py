@@ -196,12 +196,13 @@ def test_labels_are_turned_with_their_photos_if_they_follow_the_stored_pixels(sp
     assert ("had to be rotated, too" in said) == (follows == "stored")
 
 
-def test_a_turn_that_edges_do_not_tell_is_called_an_assumption(space):
+def test_a_turn_that_edges_do_not_tell_is_refused(space):
     exif = Image.Exif()
     exif[274] = 3
     save("d/images/0.jpg", np.random.default_rng(0).integers(0, 255, PHOTO.shape, np.uint8), exif=exif)
     save("d/labels/0.png", LABEL)
-    assert "assumed: the labels show them upright" in read(space)[1]
+    with pytest.raises(UserError, match="neither size nor edges tell"):
+        read(space)
 
 
 @pytest.mark.parametrize(

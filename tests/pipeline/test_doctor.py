@@ -212,3 +212,12 @@ def test_one_side_s_errors_do_not_hide_the_other_s_pictures(project):
     report = examine(Workspace(project), read_params(project / "params.yaml"), "street")
     assert report.errors == 1
     assert len(report.rows) == 3
+
+
+def test_outside_a_project_the_installation_is_checked(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("crossfade.cli.doctor.PACKAGES", {"": ("torch",), "ray": ("no_such_extra",)})
+    assert main(["doctor"]) == 0
+    assert "pip install 'crossfade[ray]'" in capsys.readouterr().out
+    monkeypatch.setattr("crossfade.cli.doctor.PACKAGES", {"": ("no_such_package",)})
+    assert main(["doctor"]) == 1

@@ -75,10 +75,11 @@ def recorded_arguments(out: Path, partly: bool = False) -> Arguments | None:
     known = read_note(out / WORK / FILE)
     if known is None or (known.get("objects") and not partly):
         return None
-    absolute, relative = (out.resolve() / each for each in known["directories"])
+    places = [out.resolve() / each for each in known["directories"]]  # where it was, and where if it has moved along
     data = [each["place"] for sets in known.get("labels", {}).values() for each in sets]
-    is_copied = bool(data) and all((relative / each).exists() for each in data)  # along with the result
-    directory = next(filter(Path.is_dir, [*[relative] * is_copied, absolute, relative, Path.cwd()])).resolve()
+    if data and all((places[-1] / each).exists() for each in data):  # a copy reads the copies of its data
+        places.reverse()
+    directory = next(filter(Path.is_dir, [*places, Path.cwd()])).resolve()
     return Arguments(upgraded_arguments(known["values"]), directory, known.get("objects", ()))
 
 

@@ -149,7 +149,7 @@ def test_a_source_without_a_list_keeps_its_classes_and_a_lost_class_is_named(has
     assert "the pixels of drill in few are ignored" in caplog.text
 
 
-def test_a_later_export_corrects_a_label_and_labels_can_go(caplog):
+def test_a_later_export_corrects_a_label_and_labels_can_go(capsys):
     label("few/week1_3.png")
     label("few/week1_5.png")
     export = {
@@ -161,8 +161,8 @@ def test_a_later_export_corrects_a_label_and_labels_can_go(caplog):
     adapt(1, "--labels few --labels export.json --classes table drill duck")
     assert in_result("footage") == ["drill", "duck"]
     shutil.rmtree("few")
-    adapt(1)
-    assert (in_result("footage"), "labels in few are left out" in caplog.text) == (["duck"], True)
+    assert main(["adapt", "week1.mp4", "--out", "mine"]) == 2
+    assert "the earlier labels in few cannot be used" in capsys.readouterr().err
     adapt(1, "--labels none")
     assert in_result("footage") == []
 

@@ -105,10 +105,17 @@ def test_an_interrupted_adaptation_neither_adds_nor_loses_footage(monkeypatch):
     assert (frames < taught_frames(), len(taught_frames())) == (True, 2 * len(frames))
 
 
-def test_footage_that_is_gone_is_named(caplog):
-    Path("week1.mp4").unlink()
-    assert adapt("week2.mp4") == 0
-    assert "is no longer among the inputs, because it cannot be found: 1 video, first" in caplog.text
+def test_footage_that_is_gone_stops_the_adaptation_and_is_used_when_it_is_back(capsys):
+    before = weights("mine")
+    Path(".card").mkdir()
+    Path("week1.mp4").rename(".card/stored")
+    assert (adapt("week2.mp4"), weights("mine")) == (2, before)
+    assert "week1.mp4, which is missing" in capsys.readouterr().err
+    Path("week1.mp4").symlink_to(".card/stored")
+    assert adapt("week2.mp4", "--classes", *CLASSES) == 0
+    printed = capsys.readouterr().out
+    assert "week1.mp4; a new --out" in printed
+    assert "as in the last adaptation of mine: --steps 3" in printed
 
 
 def test_without_a_record_the_street_model_does_not_replace_other_classes(capsys):

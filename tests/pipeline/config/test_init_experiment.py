@@ -36,6 +36,7 @@ def here(tmp_path, monkeypatch):
     for folder, count in (("sim", 6), ("drives", 5)):
         for k in range(count):
             image = 30 * IDS[..., None] + noise.integers(0, 20, (64, 128, 3), np.uint8)
+            image[:, 8 * k :][: 8 + 16 * (folder == "sim"), :8] = 255
             write_png(tmp_path / folder / f"images/{k}.png", image.astype(np.uint8))
     for k in range(6):
         write_png(tmp_path / f"sim/labels/{k}.png", IDS)

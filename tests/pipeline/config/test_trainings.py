@@ -61,7 +61,7 @@ def test_a_shared_section_freezes_only_networks_with_stages(network, stride):
         ({"kind": "detailed_vit", "trained_blocks": 12}, {}, 2e-5),
         ({"kind": "deeplab", "encoder": VIT}, {}, 2e-5),
         ({"kind": "segformer", "encoder_weights": "mit_b0.pth"}, {}, 6e-5),
-        ({"kind": "segformer"}, {}, 5e-4),  # it has nothing to forget
+        ({"kind": "segformer", "pretrained": False}, {}, 5e-4),  # it has nothing to forget
         ({"kind": "deeplab"}, {}, 5e-4),
         ({"kind": "deeplab", "encoder": VIT}, {"lr": 1e-4}, 1e-4),
         ({"kind": "deeplab", "encoder": VIT}, {"encoder_multiplier": 0.5}, 2.5e-4),
