@@ -26,6 +26,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 SHAPE = (72, 96)
 ADAPT = ["adapt", "footage", "--source", "sim", "--steps", "4", "--device", "cpu", "--workers", "1"]
+DEMO = Path(__file__).parents[2] / "demo/project"
 PLAIN = {"names": None, "regions": None}
 
 
@@ -152,17 +153,22 @@ def test_mlflow_has_a_row_for_each_recipe_and_ranks_their_models(finished):
     assert {model.params["recipe"] for model in models} == {"control", "adapted"}
 
 
-def test_the_printed_link_shows_each_recipes_miou_and_gain(finished, tmp_path):
-    project, printed = finished
+@pytest.mark.parametrize("pair", ["own", "belt"])
+def test_the_printed_link_shows_each_recipes_miou_and_gain(pair, request, tmp_path):
+    if pair == "belt" and not (DEMO / "artifacts/reports/belt").is_dir():
+        pytest.skip("make demo has not run")
+    project, printed = (
+        request.getfixturevalue("finished") if pair == "own" else (DEMO, call(DEMO, "crossfade", "compare"))
+    )
     database = f"sqlite:///{project}/mlflow.db"
     client = mlflow.MlflowClient(database)
-    runs = client.search_runs([client.get_experiment_by_name("own").experiment_id], "tags.stage = 'adapt'")
+    runs = client.search_runs([client.get_experiment_by_name(pair).experiment_id], "tags.stage = 'adapt'")
     with open_browser() as browser, mlflow_server(tmp_path, database) as port:
         page = browser.new_page(viewport={"width": 1600, "height": 900})
         page.goto(re.search(r"runs: +(\S+)", printed)[1].replace(":5000", f":{port}"))
         page.get_by_text("adapted seed-0").first.wait_for(timeout=120_000)
         rows = sorted(runs, key=lambda run: -run.data.metrics["mIoU"])
-        assert len(rows) == 2
+        assert len(rows) >= 2
         for k, run in enumerate(rows):
             cells = page.locator(f"[row-index='{k}'] .ag-cell")
             cells.filter(has_text=run.info.run_name).wait_for()

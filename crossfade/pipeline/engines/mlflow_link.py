@@ -22,6 +22,12 @@ VIEW = {
     "orderByAsc": False,
     "searchFilter": "tags.stage = 'adapt'",  # a sorted table does not nest runs
     "selectedColumns": [MIOU, "metrics.`gain`", "metrics.`TC`", "attributes.`Duration`"],
+    "isAccordionReordered": True,  # so that MLflow's own sections of charts follow this one
+    "compareRunSections": [{"uuid": "scores", "name": "Scores", "display": True, "isReordered": False, "columns": 2}],
+    "compareRunCharts": [
+        {"uuid": key, "type": "BAR", "metricKey": key, "metricSectionId": "scores", "runsCountToCompare": 30}
+        for key in ("mIoU", "gain")
+    ],
 }
 """The shared view of MLflow's experiment page with the recipes' runs by mIoU; it is a tag of the experiment."""
 

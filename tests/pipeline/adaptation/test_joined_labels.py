@@ -161,7 +161,7 @@ def test_a_later_export_corrects_a_label_and_labels_can_go(capsys):
     adapt(1, "--labels few --labels export.json --classes table drill duck")
     assert in_result("footage") == ["drill", "duck"]
     shutil.rmtree("few")
-    assert main(["adapt", "week1.mp4", "--out", "mine"]) == 2
+    assert main(["adapt", "data/footage/week1.mp4", "--out", "out"]) == 2
     assert "the earlier labels in few cannot be used" in capsys.readouterr().err
     adapt(1, "--labels none")
     assert in_result("footage") == []
