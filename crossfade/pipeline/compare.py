@@ -7,6 +7,7 @@ from typing import Any
 
 from crossfade.core.files import atomic_path, read_note
 from crossfade.core.markdown import sentence
+from crossfade.core.migrations.results import WORK
 from crossfade.core.tables import csv_table
 from crossfade.evaluation.published import read_published
 from crossfade.evaluation.report import Comparison, print_table, read_results, write_report
@@ -64,9 +65,10 @@ def compare_pair(workspace: Workspace, params: Params, name: str, speeds: Speeds
     """Write a pair's report with its verdict, print its table and return its folder; errors as in `read_comparison`."""
     comparison, folder = read_comparison(workspace, params, name, speeds), workspace.report(name)
     evaluations, space = workspace.pair_evaluations(name), params.pairs[name].space
-    write_report(
-        comparison, evaluations, folder, space, judge(comparison, evaluations, space, _default(params, comparison))
-    )
+    # A result of `adapt` holds the adapted model or the control, and keeps the continued ones beside it.
+    never = [*params.continued] if (workspace.root / WORK).is_dir() else []
+    verdict = judge(comparison, evaluations, space, _default(params, comparison), never)
+    write_report(comparison, evaluations, folder, space, verdict)
     _write_plot(comparison, workspace.plot(name))
     print_table(comparison)
     return folder

@@ -8,7 +8,7 @@ from tempfile import TemporaryDirectory
 from crossfade.core.errors import UserError
 from crossfade.core.yaml_files import FILE
 from crossfade.data.dataset import Domain
-from crossfade.data.leaks import Guard
+from crossfade.data.leaks import Guard, by_clip
 from crossfade.datasets.frames_with_labels import SPLIT
 from crossfade.evaluation.labeled_frames import LabeledFrames
 from crossfade.labels.matches import counted, short
@@ -28,23 +28,26 @@ def without_learned(found: LabeledFrames, models: Sequence[Model]) -> LabeledFra
     Raises:
         UserError: none are left.
     """
-    learned = {each.manifest.root: each for model in models for each in _labeled_domains(model)}
-    said, known = [], set[int]()
+    domains = {(each.manifest.root, has_labels): each for model in models for each, has_labels in _trained_on(model)}
+    said, learned, seen = [], set[int](), set[int]()
     with TemporaryDirectory() as folder:
-        guard = Guard([(found.opened.write(Path(folder), found.reader), SPLIT)] if learned else [])
-        for domain in learned.values():
-            manifest = domain.manifest
-            unlabeled = {
-                f"{video.split}/{video.name}": [k for k, frame in enumerate(video.frames) if not frame.label]
-                for video in domain.videos
-            }
-            manifest = manifest.without(unlabeled)
+        guard = Guard([(found.opened.write(Path(folder), found.reader), SPLIT)] if domains else [])
+        for (_, has_labels), domain in domains.items():
+            others = (
+                (v, k) for v in domain.videos for k, frame in enumerate(v.frames) if has_labels and not frame.label
+            )
+            manifest = domain.manifest.without(by_clip(others))
             try:
-                known.update(*guard.leaks(manifest, [v for v in manifest.videos if v.split in domain.splits]).values())
+                leaks = guard.leaks(manifest, [video for video in manifest.videos if video.split in domain.splits])
+                (learned if has_labels else seen).update(*leaks.values())
             except UserError as error:  # a model stays usable where its source is not
                 said.append(f"warning: the frames are not compared with those of {manifest.data_set}: {error}")
+    if count := len(seen - learned):
+        said.append(
+            f"the model was adapted to footage with {count} of the scored frames; --test holds frames out of it"
+        )
     files = [file for own in found.opened.by_source for _, file in sorted(own.items())]
-    if left_out := [files[k] for k in sorted(known)]:
+    if left_out := [files[k] for k in sorted(learned)]:
         what = f"{len(left_out)} of the {counted(len(files), 'label')}, first {short(left_out[0])}"
         why = "the model has trained on the labels of these frames, or of nearly the same ones"
         if len(left_out) == len(files):
@@ -54,7 +57,8 @@ def without_learned(found: LabeledFrames, models: Sequence[Model]) -> LabeledFra
     return replace(found, opened=replace(found.opened, by_source=kept), sentences=[*found.sentences, *said])
 
 
-def _labeled_domains(model: Model) -> Iterator[Domain]:
+def _trained_on(model: Model) -> Iterator[tuple[Domain, bool]]:
+    """Yield the domains that a model has trained on, and whether with their labels."""
     trained_on = model.description.get("trained_on") or {}
     name, target = trained_on.get("pair", PAIR), trained_on.get("target", "without labels")
     for place in PLACES if model.folder else ():
@@ -62,5 +66,6 @@ def _labeled_domains(model: Model) -> Iterator[Domain]:
         root = Workspace(Path(*folder.parts[: len(folder.parts) - depth]))
         if (not depth or folder.match(place)) and (root.root / FILE).is_file() and root.side(name, SOURCE).is_file():
             pair = indexed_pair(root, read_params(root.root / FILE), name)
-            yield from [pair.source] if pair.source else []
-            yield from [] if target.endswith("without labels") else [pair.labeled_target]
+            yield from [(pair.source, True)] if pair.source else []
+            yield from [(pair.target, False)] if "target" in trained_on else []
+            yield from [] if target.endswith("without labels") else [(pair.labeled_target, True)]

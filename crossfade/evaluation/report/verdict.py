@@ -33,10 +33,12 @@ class Verdict:
     disputed: Sequence[Disputed] = field(default=(), repr=False)
 
 
-def judge(comparison: Comparison, evaluations: Path, space: LabelSpace, default: str | None) -> Verdict:
+def judge(
+    comparison: Comparison, evaluations: Path, space: LabelSpace, default: str | None, never: Sequence[str] = ()
+) -> Verdict:
     """Keep the `default` recipe unless labels show that another is clearly better; without one, take the leader.
 
-    `evaluations` contains <recipe>/seed-<n>/.
+    `evaluations` contains <recipe>/seed-<n>/. The oracle is `never` shipped, like the recipes that are named there.
     """
     usual = comparison.recipe(default or "") or comparison.leader
     if usual is None:
@@ -51,7 +53,7 @@ def judge(comparison: Comparison, evaluations: Path, space: LabelSpace, default:
         lengths = {sum(counts[1].any() for _, counts in frames) for model in both for frames in model}
         return paired_difference(*both) if len(lengths) == 1 and min(lengths) > 1 else None
 
-    rivals = (each for each in comparison.recipes if each.name not in (ORACLE, usual.name) and each.miou.seeds)
+    rivals = (each for each in comparison.recipes if each.name not in (ORACLE, usual.name, *never) and each.miou.seeds)
     better = [each for each in rivals if (found := compared(each, usual)) and found.words == "better"]
     best = max(better, key=lambda each: each.miou.mean, default=usual)
     adapted = [each for each in (best, usual, *_by_miou(comparison)) if comparison.control(each)]
