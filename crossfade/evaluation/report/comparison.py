@@ -224,14 +224,6 @@ class Comparison:
         gaps = [gap for gap in _differences(bound, base, NUMBERS["miou"]) if gap is not None]
         return bool(gaps) and min(gaps) >= MIN_GAP
 
-    def clearly_better(self, number: Number) -> dict[str, list[str]]:
-        """Return, for each recipe, the recipes that it clearly beats in a metric.
-
-        A recipe clearly beats another if it is better in every shared seed, of which there must be at least two, and
-        the mean difference exceeds the sample standard deviation of the differences.
-        """
-        return {a.name: [b.name for b in self.recipes if _is_clearly_better(a, b, number)] for a in self.recipes}
-
     @property
     def leader(self) -> Recipe | None:
         """Return the recipe with the highest mean mIoU, excluding the oracle; None without labels."""
@@ -397,13 +389,6 @@ def _differences(a: Recipe, b: Recipe, number: Number) -> list[float | None]:
     """Return recipe `a`'s value of the metric `number` minus recipe `b`'s, for each seed that both have."""
     seeds = sorted(set(a.runs) & set(b.runs))
     return [_difference(number.read(a.runs[seed]), number.read(b.runs[seed])) for seed in seeds]
-
-
-def _is_clearly_better(a: Recipe, b: Recipe, number: Number) -> bool:
-    sign = 1 if number.direction == "max" else -1
-    known = [sign * difference for difference in _differences(a, b, number) if difference is not None]
-    value = Value.of(known)
-    return value.spread is not None and min(known) > 0 and value.mean > value.spread
 
 
 def _difference(a: float | None, b: float | None) -> float | None:

@@ -1,36 +1,22 @@
-"""Build the report's detail tables: significance, temporal consistency, domain gap, model selection and speed."""
+"""Build the report's detail tables: temporal consistency, domain gap, model selection and speed."""
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from crossfade.evaluation.metrics.numbers import NUMBERS
 from crossfade.evaluation.report.comparison import ORACLE, Comparison, Value
 from crossfade.evaluation.report.tables import Cell, Column, Row, Table, number_table
 
 GAP_FIGURE = "domain-gap.png"
-COMPARED_METRICS = {"miou": "mIoU", "temporal_consistency": "TC"}
-"""The metrics in which recipes are compared seed by seed."""
-MIN_CORRELATION_RUNS = 4
-"""Minimum number of runs for a rank correlation."""
-Metrics = Mapping[str, Any]
-SCORES = {
-    "entropy": "entropy, low",
-    "neighborhood_density": "neighborhood density, high",
-    "temporal_consistency": "temporal consistency, high",
-    "domain_gap_after": "domain gap, low",
-}
-"""The label-free metrics that can be used for model selection, each with its title in the report."""
 
 
 def detail_tables(comparison: Comparison) -> list[Table]:
-    """Build the report's tables on significance, consistency, key frames, domain gap, model selection and speed.
+    """Build the report's tables on consistency, key frames, domain gap, model selection and speed.
 
     Tables without data for this domain pair are skipped.
     """
     makers = (
-        _significance_table,
         _temporal_consistency_table,
         _video_consistency_table,
         _key_frame_table,
@@ -39,30 +25,6 @@ def detail_tables(comparison: Comparison) -> list[Table]:
         _speed_table,
     )
     return [table for make in makers if (table := make(comparison)) is not None]
-
-
-def _significance_table(comparison: Comparison) -> Table | None:
-    clear = {name: comparison.clearly_better(NUMBERS[name]) for name in COMPARED_METRICS}
-    if not any(worse for better in clear.values() for worse in better.values()):
-        return None
-    columns = [
-        Column("recipe", words=True),
-        *(Column(f"clearly beats in {title}", words=True) for title in COMPARED_METRICS.values()),
-    ]
-    rows = [
-        Row(
-            [Cell(r.name), *(Cell(", ".join(clear[name][r.name]) or "–") for name in COMPARED_METRICS)],
-            r.name == ORACLE,
-        )
-        for r in comparison.recipes
-    ]
-    notes = [
-        "A recipe is listed if it is worse in every seed, and if the mean of the paired differences exceeds their "
-        "sample standard deviation. Otherwise these seeds show no clear difference.",
-        "With three seeds this happens by chance in about one of ten comparisons: it is a hint, not a proof.",
-    ]
-    caption = "The recipes that each recipe clearly beats"
-    return Table("Clear differences between recipes", caption, columns, rows, notes)
 
 
 def _temporal_consistency_table(comparison: Comparison) -> Table | None:

@@ -136,9 +136,9 @@ def deliver(
 
 def _on_test_set(project: Project, given: Model | None) -> tuple[list[str], tuple[float, float] | None]:
     """Return the project's verdict, or that beside a `given` model, and any gain on a test set with its margin."""
-    verdict, test = read_verdict(project.place, PAIR), project.pair.test
-    if test is None:  # the result says itself which model it holds
-        return verdict["sentences"][:-1] if CONTROL in project.params.recipes and given is None else [], None
+    verdict = read_verdict(project.place, PAIR)
+    if project.pair.test is None:  # its last sentence names the default, and the result says itself what it holds
+        return verdict.get("sentences", [])[:-1] if given is None and CONTROL in project.params.recipes else [], None
     if given is None:
         return verdict["sentences"], (verdict["gain"], verdict["margin"]) if "gain" in verdict else None
     before = score_model(given.with_steady(True), project.pair.evaluation, choose_device(project.runtime.device))

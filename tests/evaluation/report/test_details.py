@@ -11,7 +11,6 @@ from helpers.toy_report import CLASSES, COLORS, MIOU, metrics, write
 from rich.console import Console
 
 from crossfade.data.label_space import LabelSpace
-from crossfade.evaluation.metrics.numbers import NUMBERS
 from crossfade.evaluation.report import print_table, read_results, write_report
 from crossfade.evaluation.report.details import detail_tables, rankings
 from crossfade.evaluation.report.figures import read_clouds
@@ -99,29 +98,6 @@ def test_speed_with_optical_flow_that_cannot_be_estimated_is_a_dash(tmp_path):
     stcl = next(row for row in speed.texts if row[0] == "stcl")
     assert stcl == ["stcl", "–", "20.0 ± 0.0", "9.0 ± 0.0", "–"]
     assert any(note.startswith("–") for note in speed.notes)
-
-
-def test_clear_differences_hold_in_every_seed(tmp_path):
-    runs = {
-        "source_only": {0: 0.30, 1: 0.34, 2: 0.32},
-        "reliable": {0: 0.32, 1: 0.36, 2: 0.34},  # always two points above
-        "lucky": {0: 0.31, 1: 0.345, 2: 0.42},  # above in every seed, once by a lot
-        "mixed": {0: 0.29, 1: 0.40, 2: 0.38},  # higher on average, lower in one seed
-        "once": {1: 0.60},  # one seed is not enough
-    }
-    comparison = read_results("toy", write(tmp_path, runs)[0])
-    clear = comparison.clearly_better(NUMBERS["miou"])
-    assert clear == {"source_only": [], "lucky": [], "mixed": [], "once": [], "reliable": ["source_only"]}
-    page = (made(tmp_path) / "index.html").read_text()
-    assert "Clear differences between recipes" in page
-    assert "| reliable | source_only | – |" in (tmp_path / "report" / "comparison.md").read_text()
-
-
-def test_one_seed_shows_no_clear_differences(tmp_path):
-    found, _ = write(tmp_path, {"source_only": {0: 0.3}, "stcl": {0: 0.5}})
-    assert all(
-        sheet.title != "Clear differences between recipes" for sheet in detail_tables(read_results("toy", found))
-    )
 
 
 def test_a_narrow_terminal_shows_the_main_columns(tmp_path):

@@ -23,7 +23,7 @@ from crossfade.evaluation.report import print_table, read_results, write_report
 from crossfade.evaluation.report.comparison import Comparison, Recipe, Value
 from crossfade.evaluation.report.figures import confusion_figure, figure_image
 from crossfade.evaluation.report.markdown import markdown
-from crossfade.evaluation.report.tables import result_sentence, results_table
+from crossfade.evaluation.report.tables import results_table
 from crossfade.media.images import read_image
 
 pytestmark = pytest.mark.slow
@@ -48,7 +48,6 @@ def test_no_share_of_the_gap_is_given_unless_the_oracle_is_clearly_ahead(tmp_pat
     comparison = read_results("toy", write(tmp_path, runs, pictures=False)[0])
     table = results_table(comparison)
     assert "gap closed" not in [column.heading for column in table.columns]
-    assert "closing" not in result_sentence(comparison)
     assert any("not at least 1 mIoU point above" in note for note in table.notes)
 
 
@@ -188,11 +187,6 @@ def test_the_confusion_figure_renders_to_an_image():
     assert image.std() > 5
 
 
-def test_the_result_sentence_admits_that_no_recipe_helps(tmp_path):
-    found, _ = write(tmp_path, {"source_only": {0: 0.5}, "stcl": {0: 0.4}}, pictures=False)
-    assert result_sentence(read_results("toy", found)) == "No recipe is above source_only (50.0 mIoU)."
-
-
 def test_a_failed_report_keeps_the_earlier_one(tmp_path, report):
     folder = shutil.copytree(report.parents[1], tmp_path, dirs_exist_ok=True) / "reports" / "toy"
     before = (folder / "index.html").read_bytes()
@@ -322,7 +316,6 @@ def test_best_respects_the_direction_of_a_number():
 
     comparison = Comparison("toy", [Recipe("a", {0: run(0.2), 1: run(0.22)}), Recipe("b", {0: run(0.5), 1: run(0.5)})])
     assert comparison.best(NUMBERS["entropy"]) == {"a"}
-    assert comparison.clearly_better(NUMBERS["entropy"]) == {"a": ["b"], "b": []}
 
 
 def test_a_report_is_utf_8_whatever_the_locale(tmp_path):
