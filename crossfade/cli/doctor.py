@@ -92,7 +92,7 @@ def _check_installation() -> int:
         found = []
         for name in names:
             try:
-                found.append(f"{name} {getattr(import_module(name), '__version__', 'is there')}")
+                found.append(import_module(name).__name__)
             except Exception as error:  # a broken package can raise anything
                 is_absent = bool(extra) and isinstance(error, ModuleNotFoundError) and error.name == name
                 errors += not is_absent

@@ -1,14 +1,25 @@
 """Build the report's detail tables: temporal consistency, domain gap, model selection and speed."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from crossfade.evaluation.metrics.numbers import NUMBERS
 from crossfade.evaluation.report.comparison import ORACLE, Comparison, Value
 from crossfade.evaluation.report.tables import Cell, Column, Row, Table, number_table
 
 GAP_FIGURE = "domain-gap.png"
+MIN_CORRELATION_RUNS = 4
+"""Minimum number of runs for a rank correlation."""
+Metrics = Mapping[str, Any]
+SCORES = {
+    "entropy": "entropy, low",
+    "neighborhood_density": "neighborhood density, high",
+    "temporal_consistency": "temporal consistency, high",
+    "domain_gap_after": "domain gap, low",
+}
+"""The label-free metrics that can be used for model selection, each with its title in the report."""
 
 
 def detail_tables(comparison: Comparison) -> list[Table]:

@@ -31,7 +31,7 @@ def are_frames(read: Callable[[int], np.ndarray], count: int) -> bool:
         return False
     places = [
         (k, k + 1, max(min(k + FAR, count - 1), max(k - FAR, 0), key=lambda other: abs(other - k)))
-        for k in evenly_spaced(count - 1, PAIRS)
+        for k in evenly_spaced(count - 1 if count > 3 else 1, PAIRS)  # the middle one of three has no distant picture
     ]
 
     def changes(measure: Callable[[np.ndarray, np.ndarray], float]) -> np.ndarray:

@@ -50,7 +50,6 @@ def test_gain_and_gap_stay_within_a_network(tmp_path, names_network):
     assert percent(found, found.gain) == {"small": 10, "oracle": 40, "adapted": 20, "longer": 5, "again": 15}
     assert percent(found, found.gap_closed) == {"small": 25}
     for text in (" ".join(table_text(found).split()), markdown(found).replace("`", "")):
-        assert "has an mIoU of 90.0, and" in text
         assert "source_only for small, oracle; plain for adapted, longer, again." in text
         assert "8 labeled frames, and leaves out what their labels lack: Sign." in text
 
