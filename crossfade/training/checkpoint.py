@@ -167,9 +167,12 @@ class Checkpoints:
             found = None
         if self.rank == 0 and found is None:
             self._warn_of_other_inputs()
-        if self.rank == 0 and found is not None and found[1]["code"] != TRAINED_BY:
-            _log.warning("the checkpoint of step %d is of a version that trains differently: starting again", found[0])
-        return found if found is not None and found[1]["code"] == TRAINED_BY else None
+        if found is None or found[1]["code"] == TRAINED_BY:
+            return found
+        _log.warning("the checkpoint of step %d is of a version that trains differently: starting again", found[0])
+        for file in self.files():  # or they would displace the new ones, which have lower steps
+            file.unlink(missing_ok=True)
+        return None
 
     def _warn_of_other_inputs(self) -> None:
         """Warn about checkpoints that are there but were made with other inputs, and name the differences."""

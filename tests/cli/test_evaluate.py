@@ -11,16 +11,19 @@ from helpers.toy_video import video_on_disk, write_optical_flow
 
 from crossfade.cli.main import main
 from crossfade.core.errors import UserError
+from crossfade.core.files import write_png
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Manifest
 from crossfade.evaluation.evaluator import evaluate
+from crossfade.media.images import read_image
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.pipeline.config.schema import Pair, read_params
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.index import index_pair
+from crossfade.pipeline.prepare import _inputs, _record_inputs
 from crossfade.pipeline.train import adapt, pretrain
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
@@ -39,6 +42,8 @@ def project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for name, labeled in (("drawn", True), ("toy", True), ("bare", False)):
         manifest = video_on_disk(tmp_path / "raw" / name, optical_flow=False, labeled=labeled).manifest
+        for file in (tmp_path / "raw" / name).glob("video/?.png") if name == "drawn" else ():
+            write_png(file, read_image(file.parent, file.name)[::-1].copy())  # a source shows other pictures
         manifest = replace(manifest, data_set=name, labels="camvid11")
         manifest.save(Workspace().data(name))
         write_optical_flow(Workspace().optical_flow(name), 8, SIZE)
@@ -56,6 +61,8 @@ def project(tmp_path, monkeypatch):
         "recipes": {"source_only": {"network": "tiny", "method": {"name": "supervised"}}},
     }
     (tmp_path / "params.yaml").write_text(yaml.safe_dump(params))
+    for name, config in read_params().data_sets.items():
+        _record_inputs(Workspace(), name, _inputs(Workspace(), name, config))
     for name in ("toys", "void", "bare"):
         index_pair(Workspace(), name, Pair.model_validate(pairs[name]))
     return tmp_path

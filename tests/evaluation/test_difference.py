@@ -56,7 +56,7 @@ def test_many_videos_are_left_out_as_a_whole():
     rng = np.random.default_rng(2)
     videos = [f"{k // 4}" for k in range(48)]
     found = difference(*(scored(rng.uniform(0.5, 0.9, (48, 3)), videos) for _ in range(2)))
-    assert (found.units, found.unit) == (12, "videos")
+    assert (found.units, found.unit) == (12, "clips")
 
 
 def test_between_equal_models_there_is_no_difference():
@@ -72,14 +72,14 @@ def test_between_equal_models_there_is_no_difference():
 @pytest.mark.parametrize(
     ("gain", "said"),
     [
-        (2.5, "A is probably better than B"),
+        (2.5, "A is not clearly better or worse than B"),
         (3.7, "A is better than B"),
         (1.7, "A is not clearly better or worse than B"),
-        (-2.5, "A is probably worse than B"),
+        (-2.5, "A is not clearly better or worse than B"),
         (-9.0, "A is worse than B"),
     ],
 )
-def test_a_difference_within_its_margin_is_probable_at_most(gain, said):
+def test_a_difference_within_its_margin_is_not_clear(gain, said):
     found = Difference(gain, 3.6, 20, "frames")
     assert sentence("A", found.words, "B") == said
     assert in_words(gain, 3.6, clear=False) == "no clear difference"

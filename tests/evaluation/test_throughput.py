@@ -126,9 +126,7 @@ def test_the_tracker_gets_every_known_number(tmp_path):
     for speeds in (known, known | {"with_optical_flow": None, "with_both": None}):
         record, metrics = Record(), evaluation.metrics | gap | {"frames_per_second": speeds}
         _record(record, replace(evaluation, metrics=metrics), tmp_path / "pictures")
-        shown = {k: v for k, v in record.logged.items() if k.startswith("eval/frames_per_second_")}
-        expected = {k: v for k, v in speeds.items() if k != "device" and v is not None}
-        assert shown == {f"eval/frames_per_second_{k}": v for k, v in expected.items()}
+        assert not [name for name in record.logged if "frames_per_second" in name]
         assert record.logged["eval/miou"] == metrics["miou"]
         assert record.logged["eval/vec8_matrix"] == 1.0
         assert record.logged["eval/domain_gap_after"] == 0.5

@@ -237,7 +237,9 @@ def scored(folder, frames, out, *words):
 def test_labeled_frames_are_scored_with_and_without_it(folder, tmp_path, capsys):
     video, rng, view = tmp_path / "standing", np.random.default_rng(0), panning(1, noise=0)[0][0]
     for k in range(3):
-        write_png(video / f"{k}.png", (view + rng.normal(0, 8, view.shape)).astype(np.uint8))
+        frame = (view + rng.normal(0, 8, view.shape)).astype(np.uint8)
+        frame[:16, 3 * k : 3 * k + 16] = 255  # without any motion, these would be photos
+        write_png(video / f"{k}.png", frame)
     usual, plain = scored(folder, video, tmp_path), scored(folder, video, tmp_path, "--no-steady")
     assert "is evaluated with temporal smoothing" not in capsys.readouterr().out
     assert usual["temporal_consistency"]["value"] is None

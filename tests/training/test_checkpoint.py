@@ -87,14 +87,14 @@ def test_another_number_of_processes_goes_on_from_the_newest_of_each(tmp_path):
     assert len([*tmp_path.iterdir()]) == 4  # those of processes that there are no more are pruned too
 
 
-def test_trainings_with_other_results_are_a_warning_that_discards_nothing(tmp_path, caplog, monkeypatch):
+def test_a_checkpoint_of_a_version_that_trains_differently_is_not_resumed(tmp_path, caplog, monkeypatch):
     of(tmp_path).save(3, state())
     assert of(tmp_path).newest_common(ALONE)[0] == 3
-    assert not caplog.records
     monkeypatch.setattr(module, "TRAINED_BY", "training 1000")
-    assert of(tmp_path).newest_common(ALONE)[0] == 3
-    (record,) = caplog.records
-    assert "was written by a version of crossfade that trains differently" in record.getMessage()
+    assert of(tmp_path).newest_common(ALONE) is None
+    assert "trains differently: starting again" in caplog.text
+    of(tmp_path).save(1, state())
+    assert of(tmp_path).newest_common(ALONE)[0] == 1
 
 
 class Earlier(BaseModel):

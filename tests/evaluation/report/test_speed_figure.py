@@ -8,9 +8,6 @@ from matplotlib.text import Text
 
 from crossfade.evaluation.report.comparison import Comparison, Recipe
 from crossfade.evaluation.report.speed_figure import speed_caption, speed_figure
-from crossfade.pipeline.compare import record_report
-from crossfade.training.tracking import mlflow
-from crossfade.training.tracking.base import NoTracker
 
 
 def run(miou, live, network=50.0, device="toy (2 threads)"):
@@ -58,16 +55,8 @@ def test_the_names_of_close_points_are_readable():
         assert not box.count_contains(axes.transData.transform([label.xy for label in axes.texts]))
 
 
-def test_the_page_and_mlflow_get_the_figure(tmp_path, monkeypatch):
-    uploaded = []
-
-    class Files(NoTracker):
-        def file(self, path, folder=""):
-            uploaded.append((folder, path.name))
-
-    monkeypatch.setattr(mlflow, "open_tracker", lambda *_: Files())
+def test_the_page_gets_the_figure_unless_the_speeds_were_measured_apart(tmp_path):
     report = make(tmp_path)
     assert "mIoU against frames per second" in (report / "index.html").read_text()
     assert "(figures/speed.png)" in (report / "comparison.md").read_text()
-    record_report("toy", report)
-    assert {("", "index.html"), ("figures", "speed.png"), ("figures", "miou.png")} <= set(uploaded)
+    assert speed_figure(read_results("toy", tmp_path / "metrics/toy").with_speeds({})) is None

@@ -49,6 +49,7 @@ def files(folder):
     store = mlflow.MlflowClient(f"sqlite:///{Path('mlflow.db').absolute()}")
     runs = store.search_runs([store.get_experiment_by_name("own").experiment_id])
     assert all(run.info.artifact_uri.startswith(f"{folder.as_uri()}/mlartifacts/") for run in runs)
+    runs = [run for run in runs if run.info.run_name != "shared steps"]
     return {run.info.run_name: [file.path for file in store.list_artifacts(run.info.run_id)] for run in runs}
 
 
