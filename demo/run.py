@@ -18,6 +18,7 @@ from crossfade.datasets.inspection import Side
 from crossfade.media.video.writer import BROWSER_CODEC, VideoWriter
 from crossfade.pipeline.adaptation.init_experiment import plan_experiment
 from crossfade.pipeline.adaptation.plan import as_text
+from crossfade.pipeline.best import verdict_text
 from crossfade.pipeline.config.presets import merged
 from crossfade.pipeline.config.project import create_project
 from crossfade.pipeline.config.schema import read_params
@@ -78,6 +79,7 @@ def main() -> int:
     print(f"video:   {project / VIDEO}")
     print(f"report:  {project}/artifacts/reports/{PAIR}/index.html")
     print("curves:  make ui")
+    print(f"\n{verdict_text(cf.Workspace(project), PAIR)}")
     return 0
 
 

@@ -47,7 +47,7 @@ def one_version(place: Path, pictures: Sequence[Picture], table: IdTable | None)
     both = " and ".join(str(short(files[0])) for files in versions.values()) + " label the same frame"
     if table is None or table.labels == OWN:
         if (file := find_classes(place)) is None:
-            raise NoClassListError(f"{both}: remove one, or give the list of classes that says which (--table)")
+            raise NoClassListError(f"{both}: remove one, or put a list of their classes beside them")
         table = read_table(str(file))
     used = {words: {*np.concatenate([*map(np.unique, own)]).tolist()} - {IGNORE} for words, own in ids.items()}
     ranks = {words: (max(own, default=0), "train" in words) for words, own in used.items() if own <= table.ids.keys()}

@@ -29,6 +29,7 @@ from crossfade.datasets.source_folder import source_config
 from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
 from crossfade.datasets.test_set import describe_test_set
 from crossfade.evaluation.report.comparison import ORACLE
+from crossfade.labels.classes.class_list import find_classes
 from crossfade.labels.classes.id_table import is_file_table
 from crossfade.labels.classes.source_classes import source_classes
 from crossfade.labels.files.versions import NoClassListError
@@ -100,7 +101,7 @@ def plan_experiment(
     try:
         known = inspect_domain("source", source)
     except UserError as error:
-        source = _with_list(source, classes, error)
+        source = _with_list(source, classes or find_classes(source.root), error)
         known = inspect_domain("source", source)
     if known.reader is None:
         reasons = "".join(f" ({note})" for note in known.notes[1:])

@@ -6,6 +6,7 @@ import pytest
 from helpers.toy_report import make, metrics
 from matplotlib.text import Text
 
+from crossfade.evaluation.report import read_results
 from crossfade.evaluation.report.comparison import Comparison, Recipe
 from crossfade.evaluation.report.speed_figure import speed_caption, speed_figure
 
