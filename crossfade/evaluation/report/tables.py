@@ -86,7 +86,7 @@ def results_table(comparison: Comparison) -> Table:
         for recipe in comparison.recipes
     ]
     return Table(
-        "Results", "Recipes by accuracy, temporal consistency and speed", columns, rows, results_notes(comparison)
+        "Results", "Recipes by accuracy and temporal consistency", columns, rows, results_notes(comparison)
     )
 
 
