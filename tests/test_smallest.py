@@ -165,7 +165,7 @@ def runs(folder):
     scored = "SELECT run_uuid FROM latest_metrics WHERE key = 'eval/miou'"
     with closing(sqlite3.connect(folder / "mlflow.db")) as database:
         rows = database.execute(f"SELECT name, status, run_uuid IN ({scored}) FROM runs ORDER BY name").fetchall()
-    return [(name, status, bool(known)) for name, status, known in rows]
+    return [(name, status, bool(known)) for name, status, known in rows if name != "shared steps"]
 
 
 def test_every_stage_runs_one_command():

@@ -34,7 +34,6 @@ from crossfade.datasets.spec import DatasetSpec
 from crossfade.datasets.street.dataset import STREET
 from crossfade.datasets.synthia import SYNTHIA
 from crossfade.datasets.synthia_rand import SYNTHIA_RAND
-from crossfade.datasets.test_set import TEST, write_test_set
 from crossfade.datasets.viper import VIPER
 from crossfade.datasets.vspw import VSPW
 from crossfade.media.folders import real_path
@@ -96,6 +95,8 @@ def prepare_data_set(section: Mapping[str, Any] | BaseModel, folder: Path, worke
             acquire(config, spec.selection, workers)
         else:
             spec.check_available(config, folder.name)
+        from crossfade.datasets.test_set import TEST, write_test_set  # it imports torch
+
         before = input_states(config)
         for earlier in (APART, TEST):
             shutil.rmtree(folder / earlier, ignore_errors=True)

@@ -43,7 +43,9 @@ def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
     trained = ((pair.source_split,), tuple(split for split in pair.adapt_on if split != pair.evaluate_on))
     records, lines, counts = _records(workspace, pair, domains), [], []
     for record, domain, splits in zip(records[-len(domains) :], domains, trained[-len(domains) :], strict=True):
-        left_out, said = _left_out(workspace, guard, domain.manifest, splits)
+        left_out, said = _left_out(
+            workspace, guard, domain.manifest.data_set, domain.manifest, splits, domain is not domains[-1]
+        )
         record |= {LEAKS: left_out} if left_out else {}
         lines += [f"{name}: {line}" for line in said]
         counts.append(count_classes(domain.manifest.without(left_out), domain.splits, space).tolist())
@@ -60,7 +62,7 @@ def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
     if (apart := workspace.data(pair.target) / APART).is_dir():
         labeled = replace(labeled, manifest=Manifest.load(apart), splits=("train",))
         count_classes(labeled.manifest, labeled.splits, space)  # raises an error for an unknown id
-        left_out, _ = _left_out(workspace, guard, labeled.manifest, labeled.splits, pair.target)
+        left_out, _ = _left_out(workspace, guard, pair.target, labeled.manifest, labeled.splits)
         records[-1] |= {LEAKS_APART: left_out} if left_out else {}
     _warn_of_unused_labels(workspace, pair.target, labeled)
     if target.labels != UNLABELED:
@@ -119,14 +121,15 @@ def _guard(workspace: Workspace, pair: Pair, target: Manifest) -> Guard:
 
 
 def _left_out(
-    workspace: Workspace, guard: Guard, manifest: Manifest, splits: Sequence[str], data_set: str | None = None
+    workspace: Workspace, guard: Guard, name: str, manifest: Manifest, splits: Sequence[str], needs_labels: bool = False
 ) -> tuple[Mapping[str, list[int]], list[str]]:
-    """Find the frames of some splits that would leak into a score, and say how many they are.
+    """Find the frames of a data set's splits that would leak into a score, and say how many they are.
 
     Raises:
-        UserError: that is all of a split, or a frame that the user has labeled for the training.
+        UserError: that is all of a split, or if it `needs_labels`, all of these; or the user has labeled one
+            to train on.
     """
-    name, videos = data_set or manifest.data_set, manifest.split(*splits)
+    videos = manifest.split(*splits)
     if not (leaks := guard.leaks(manifest, videos)):
         return {}, []
 
@@ -138,7 +141,8 @@ def _left_out(
         for video, k in (place for place in leaks if place[0].frames[place[1]].label):
             raise UserError(f"{both(video, k)}, and has a label to train on: remove one of these two labels")
     for split in splits:
-        if all((video, k) in leaks for video in manifest.split(split) for k in range(len(video.frames))):
+        places = [(video, k) for video in manifest.split(split) for k in range(len(video.frames))]
+        if all(place in leaks for place in places if not needs_labels or place[0].frames[place[1]].label):
             raise UserError(
                 f"nothing is left of {name}'s split '{split}' to train on, because every frame would leak into the "
                 f"score; {both(*next(iter(leaks)))}: add other frames, or score fewer"

@@ -85,9 +85,7 @@ def results_table(comparison: Comparison) -> Table:
         )
         for recipe in comparison.recipes
     ]
-    return Table(
-        "Results", "Recipes by accuracy and temporal consistency", columns, rows, results_notes(comparison)
-    )
+    return Table("Results", "Recipes by accuracy and temporal consistency", columns, rows, results_notes(comparison))
 
 
 @dataclass(frozen=True)

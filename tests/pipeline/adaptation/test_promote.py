@@ -26,7 +26,7 @@ def registry(monkeypatch, tmp_path):
     """Aliases in memory, and networks that are numbers: the higher, the better."""
     known = {"candidate": "1"}
     networks = {"start": 0, "models:/street@candidate": 1}
-    pair = SimpleNamespace(source="source", target="target", label_space=None, evaluation=SimpleNamespace(videos=()))
+    pair = SimpleNamespace(source="source", target="target", label_space=None, held_out=SimpleNamespace(videos=()))
     pair.config = SimpleNamespace(evaluate_on="val")
     monkeypatch.setattr(promotion, "register_candidate", lambda *_: None)
     monkeypatch.setattr(promotion, "indexed_pair", lambda *_: pair)
@@ -99,7 +99,7 @@ def test_any_pair_is_registered_and_its_labels_decide(tmp_path, monkeypatch, emp
     assert main(["promote", "town", "--model", "town/oracle/seed-0"]) == 0
     said = capsys.readouterr().out
     assert "registered town/oracle/seed-0 as town version 1" in said
-    assert "version 1 is the champion now: better (3 labeled frames of 'val'). The gain is +" in said
+    assert "version 1 is the champion now: better (3 labeled frames). The gain is +" in said
     assert main(["promote", "town"]) == 0
     assert capsys.readouterr().out == "town version 1 is the champion already\n"
     assert main(["promote", "town", "--model", "street-lite0"]) == 2
