@@ -26,7 +26,7 @@ def registry(monkeypatch, tmp_path):
     """Aliases in memory, and networks that are numbers: the higher, the better."""
     known = {"candidate": "1"}
     networks = {"start": 0, "models:/street@candidate": 1}
-    pair = SimpleNamespace(source="source", target="target", label_space=None, held_out=SimpleNamespace(videos=()))
+    pair = SimpleNamespace(source="source", target="target", label_space=None, evaluation=SimpleNamespace(videos=()))
     pair.config = SimpleNamespace(evaluate_on="val")
     monkeypatch.setattr(promotion, "register_candidate", lambda *_: None)
     monkeypatch.setattr(promotion, "indexed_pair", lambda *_: pair)
@@ -71,7 +71,7 @@ def test_a_promotion_without_labels_says_how_to_check_it(registry):
 def test_a_pair_is_judged_by_its_first_fitted_teacher_and_by_no_other(tmp_path, monkeypatch):
     place, params = Workspace(tmp_path), SimpleNamespace(teachers=["unused", "fitted", "later"], networks=["lite0"])
     pair = SimpleNamespace(
-        workspace=place, name="street", label_space=None, evaluation=None, source=None, target=None, class_pixels=()
+        workspace=place, name="street", label_space=None, held_out=None, source=None, target=None, class_pixels=()
     )
     monkeypatch.setattr(promotion, "judge", lambda *given: Verdict.without_labels(1.0, (given[2],)))
     monkeypatch.setattr(promotion, "load_fitted", lambda folder, _: folder.name)
