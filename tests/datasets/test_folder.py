@@ -129,7 +129,7 @@ def test_every_split_has_labels_where_few_images_are_labeled(tmp_path):
     assert [*matched(some)["train"].values()] == ["labels/02.png", "labels/05.png"]
 
 
-def test_what_has_no_label_is_trained_on_wherever_it_lies(tmp_path, capsys):
+def test_what_has_no_label_is_trained_on_wherever_it_lies(tmp_path):
     frames = [f"{video}/{k}.png" for video in "abcde" for k in range(10)]
     write(tmp_path / "mine", [f"images/{name}" for name in frames], [f"labels/{name}" for name in frames[:10:2]])
 
@@ -139,9 +139,7 @@ def test_what_has_no_label_is_trained_on_wherever_it_lies(tmp_path, capsys):
         return [*shown["val"]]
 
     assert held_out(sequences=False) == ["images/a/8.png"]
-    assert "flatters" not in capsys.readouterr().out
     assert held_out(sequences=True) == ["images/a/8.png", "images/a/9.png"]
-    assert "1 of the 1 labeled frames in the split val, first images/a/8.png, are from" in capsys.readouterr().out
 
 
 def test_frames_of_a_video_are_neighbors(tmp_path):

@@ -114,7 +114,7 @@ def run(words: list[str], project: Path) -> None:
         assert verb != "train" or options.recipe in params.recipe_names
     else:
         small = ["tiny-random" if "/seed-" in word and "street/" not in word else word for word in arguments]
-        models = "adapted", "reefs", "adapted/models/distilled", "street-lite0"
+        models = "adapted", "own/best", "reefs", "adapted/models/distilled", "street-lite0"
         small = ["tiny-random" if word in models else word for word in small]
         small = [str(project / word.strip("/")) if word.startswith("/") else word for word in small]
         assert main([verb, *small]) == 0

@@ -14,6 +14,8 @@ PAIRS, FAR = 12, 8
 MIN_CORRELATION, MAX_UNRELATED = 0.4, 0.3
 """In a video, at most this fraction of the pictures have a lower correlation with the next one. Most photos have
 about 0.1, and a drive at one frame a second has 0.7."""
+MIN_SHIFTED = 0.6
+"""A higher peak of the phase correlation means that a picture is the one before it, shifted, as in a fast pan."""
 MAX_NEAR_CHANGE = 0.8
 """A frame differs from its neighbor by less than this fraction of its difference from a distant one. That tells photos
 of streets, which all have the sky above the road, from the same drive, which has 0.6."""
@@ -40,6 +42,8 @@ def are_frames(read: Callable[[int], np.ndarray], count: int) -> bool:
     # Before a fixed camera, only details count, because the light changes slowly from one photo to the next too.
     near, far = changes(lambda a, b: Likeness.of(details_of(a), details_of(b)).mean).mean(0)
     if far > MAX_RELATED_MEAN:
+        if np.median(changes(lambda a, b: cv2.phaseCorrelate(a.copy(), b.copy())[1])[:, 0]) > MIN_SHIFTED:
+            return True
         if np.quantile(changes(_correlation)[:, 0], MAX_UNRELATED) < MIN_CORRELATION:
             return False
         near, far = np.median(changes(lambda a, b: np.abs(a - b).mean()), 0)

@@ -267,7 +267,7 @@ def test_without_labels_the_report_shows_label_free_scores(tmp_path):
     write_report(comparison, evaluations, folder, space)
     assert not comparison.scored
     text = (folder / "comparison.md").read_text()
-    assert "The target has no labels" in text
+    assert "Without labels nothing here measures" in text
     assert "mIoU %" not in text
     assert "IoU by class" not in text
     assert "| source_only | 70.0 | 25.0 | 3.5 |" in text
