@@ -46,8 +46,13 @@ def are_frames(read: Callable[[int], np.ndarray], count: int) -> bool:
             return True
         if np.quantile(changes(_correlation)[:, 0], MAX_UNRELATED) < MIN_CORRELATION:
             return False
-        near, far = np.median(changes(lambda a, b: np.abs(a - b).mean()), 0)
+        near, far = np.median(changes(_difference), 0)
     return bool(near < MAX_NEAR_CHANGE * far)
+
+
+def _difference(a: np.ndarray, b: np.ndarray) -> float:
+    """Return the mean difference of two thumbnails, apart from a change of the light."""
+    return float(np.abs(a - b - np.median(a - b)).mean())
 
 
 def _correlation(a: np.ndarray, b: np.ndarray) -> float:

@@ -61,14 +61,13 @@ def test_accuracy_by_distance_from_key_frames_is_shown_where_there_are_any(tmp_p
 
 def test_only_measured_numbers_become_columns(tmp_path):
     complete(tmp_path)
-    clear, temporal, video, gap, chosen, speed = detail_tables(read_results("toy", tmp_path / "metrics" / "toy"))
+    temporal, video, gap, chosen, speed = detail_tables(read_results("toy", tmp_path / "metrics" / "toy"))
     assert header(temporal) == ["recipe", "TC", "agreement", "TC (VSPW)", "TC (ETC)"]
     assert temporal.texts[0] == ["source_only", *["80.0 ± 0.0"] * 2, "70.0 ± 0.0", "60.0 ± 0.0"]
     assert header(video) == ["recipe", "VC8", "VC8 (VSPW)", "VEC8 †", "VEC8 ‡"]
     assert video.texts[0] == ["source_only", "90.0 ± 0.0", "85.0 ± 0.0", "30.0 ± 0.0", "25.0 ± 0.0"]
     assert header(speed) == ["recipe", "live fps", "network fps", "with decoding", "with optical flow"]
     assert speed.texts[0] == ["source_only", "6.5 ± 0.0", "12.5 ± 0.0", "9.0 ± 0.0", "8.0 ± 0.0"]
-    assert clear.texts[2] == ["stcl", "source_only, adabn", "–"]  # all runs are equally consistent
     assert header(gap) == ["recipe", "before ↓", "after ↓"]
     assert gap.texts[1][:2] == ["adabn", "1.90 ± 0.00"]
     assert len(chosen.rows) == 4
@@ -77,7 +76,7 @@ def test_only_measured_numbers_become_columns(tmp_path):
 
 def test_results_of_earlier_versions_are_still_reported(tmp_path):
     found, _ = write(tmp_path)
-    _, temporal, ranking, speed = detail_tables(read_results("toy", found))
+    temporal, ranking, speed = detail_tables(read_results("toy", found))
     assert header(temporal) == ["recipe", "TC", "agreement"]
     assert [row[0] for row in ranking.texts] == ["temporal consistency, high"]
     assert ranking.texts[0][1] == "–"  # all runs are equally consistent
