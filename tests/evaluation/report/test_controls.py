@@ -12,8 +12,7 @@ from crossfade.core.yaml_files import parse
 from crossfade.evaluation.report import read_results
 from crossfade.evaluation.report.markdown import markdown
 from crossfade.evaluation.report.terminal import table_text
-from crossfade.evaluation.report.write import csv_text
-from crossfade.pipeline.compare import read_comparison, record_report
+from crossfade.pipeline.compare import read_comparison
 from crossfade.pipeline.config.experiments import experiment_text
 from crossfade.pipeline.config.schema import check_params, read_params
 from crossfade.pipeline.workspace import Workspace
@@ -76,11 +75,10 @@ def test_a_control_is_no_part_of_what_identifies_a_training():
     assert named.model_dump(exclude_unset=True) == plain.model_dump(exclude_unset=True)
 
 
-def test_mlflow_gets_the_same_numbers(tmp_path, monkeypatch):
-    (tmp_path / "comparison.csv").write_text(csv_text(compared(tmp_path)))
-    tracker = Mock()
-    monkeypatch.setattr("crossfade.training.tracking.mlflow.open_tracker", lambda *_: tracker)
-    record_report("street", tmp_path)
+def test_mlflow_gets_the_same_numbers(tmp_path):
+    comparison, tracker = compared(tmp_path), Mock()
+    for recipe in comparison.recipes:
+        _record_gains(tracker, comparison, recipe)
     tracker.metrics.assert_any_call({"gain/adapted": 0.2})
     tracker.metrics.assert_any_call({"gain/small": 0.1, "gap_closed/small": 0.25})
     tracker.tags.assert_any_call({"control/adapted": "plain"})
