@@ -14,7 +14,7 @@ import torch
 import torch.nn.functional as F
 from sklearn.linear_model import LogisticRegression
 
-from benchmarks import domain_sets
+from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.pairs import PAIRS
 from crossfade.cli.command import run
 from crossfade.core.files import atomic_path
@@ -31,7 +31,7 @@ SIZE, SOURCE_FRAMES, TARGET_FRAMES, PATCHES = (224, 288), 24, 90, 6000
 CONTROL, DRAWS = "control", 200
 
 
-def _read(encoder: FeatureCache, frames: domain_sets.LabeledSet, count: int) -> tuple[np.ndarray, np.ndarray]:
+def _read(encoder: FeatureCache, frames: LabeledSet, count: int) -> tuple[np.ndarray, np.ndarray]:
     """Return the features (N, h, w, C) and the labels (N, H, W) of evenly spaced frames."""
     pairs = spread_evenly(frames.pairs, count)
     size = fitted_size(read_image(pairs[0][0].parent, pairs[0][0].name).shape[:2], SIZE)
@@ -53,7 +53,7 @@ def _segment(head: LogisticRegression, features: np.ndarray, size: tuple[int, ..
     return np.stack([head.classes_[each[0].argmax(0).numpy()] for each in frames]).astype(np.uint8)
 
 
-def store_masks(source: domain_sets.LabeledSet, target: domain_sets.LabeledSet, file: Path) -> None:
+def store_masks(source: LabeledSet, target: LabeledSet, file: Path) -> None:
     """Write the target's labels, and the masks of a control and of three models that differ from it."""
     encoder = FeatureCache(FrozenViT(FrozenViTConfig(encoder="vit_small_patch14_dinov2"), 2).eval(), None)
     (known, labels), (seen, truth) = _read(encoder, source, SOURCE_FRAMES), _read(encoder, target, TARGET_FRAMES)
@@ -105,9 +105,9 @@ def simulate(file: Path, frames: int, length: int) -> tuple[float, float, float]
 def main(words: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("pairs", nargs="*", default=PANEL, help="pairs with a source")
-    domain_sets.add_arguments(parser)
+    add_arguments(parser)
     options = parser.parse_args(words)
-    sets, files = domain_sets.find_sets(options), {name: options.work / f"{name}.npz" for name in options.pairs}
+    sets, files = find_sets(options), {name: options.work / f"{name}.npz" for name in options.pairs}
     for name, file in files.items():
         if not file.is_file():
             store_masks(sets[str(PAIRS[name].source)], sets[PAIRS[name].target], file)

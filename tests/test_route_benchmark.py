@@ -1,12 +1,11 @@
-"""The timing of the README's route, with a checkout whose commands only pretend."""
-
-from pathlib import Path
+"""The timing of the route from init to export, with a checkout whose commands only pretend."""
 
 import numpy as np
 import pytest
 
 from benchmarks.domain_sets import LabeledSet
 from benchmarks.speed.route import EXPORT, INIT, measure
+from crossfade.cli.main import verb_parser
 from crossfade.core.errors import UserError
 from crossfade.core.files import write_png
 
@@ -38,9 +37,10 @@ def checkout(folder, repro):
     return folder
 
 
-def test_its_commands_are_those_of_the_readme():
-    readme = (Path(__file__).parents[1] / "README.md").read_text(encoding="utf-8")
-    assert all(f"crossfade {words}\n" in readme for words in (INIT.removesuffix(" --lean"), EXPORT))
+def test_its_commands_exist():
+    for words in (INIT, EXPORT):
+        verb, *arguments = words.split()
+        assert verb_parser(verb).parse_args(arguments)
 
 
 def test_stages_of_one_kind_are_timed_together_and_only_the_second_half_has_labels(tmp_path, frames):

@@ -1,4 +1,4 @@
-"""The README's route from a source and footage to an exported model, timed by stage.
+"""The route from a source and footage to an exported model, timed by stage.
 
     python -m benchmarks.speed route --domains SETS --pairs gates --work route --before CHECKOUT
 
@@ -28,14 +28,14 @@ from crossfade.core.errors import UserError
 from crossfade.core.files import read_json, write_png
 
 INIT = "init mine --source sim --target footage --target-labels annotations --distill --lean"
-"""The README's command without STCL, which would take most of the time."""
+"""Without STCL, which would take most of the time, and with options that earlier versions have too."""
 EXPORT = "export own/distilled/seed-0 --out ../fast.onnx"
 RENAMED = {"detail_stcl": "adapted", "detail_source": "control"}
 """What the recipes of a checkout up to 0.8.0 are called in the table."""
 
 
 def write_inputs(source: LabeledSet, target: LabeledSet, folder: Path) -> None:
-    """Write the three folders that the README names."""
+    """Write the three folders that `INIT` names."""
     (source.as_source(folder / "sim") / "classes.txt").write_text("".join(f"{name}\n" for name in target.classes))
     target.as_videos(folder / "footage")
     for image, label in target.second_half.pairs:

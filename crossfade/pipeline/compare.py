@@ -118,5 +118,5 @@ def _record_gains(tracker: Tracker, comparison: Comparison, recipe: Row) -> None
     """Log a recipe's control, and the means over the seeds of its gain and of the gap that it closes."""
     if (control := comparison.control(recipe)) and comparison.gain(recipe).seeds:
         means = {"gain": comparison.gain(recipe), "gap_closed": comparison.gap_closed(recipe)}
-        tracker.metrics({f"{key}/{recipe.name}": value.mean for key, value in means.items() if value.seeds})
+        tracker.metrics({f"{key}/{recipe.name}": round(each.mean, 6) for key, each in means.items() if each.seeds})
         tracker.tags({f"control/{recipe.name}": control.name})

@@ -1,5 +1,7 @@
 """Training with a few labeled frames of the target: which labels are read, and which never are."""
 
+import shutil
+
 import pytest
 import yaml
 from helpers.tiny_layouts import camvid_segnet
@@ -111,9 +113,10 @@ def test_a_recipe_that_asks_for_too_many_ends_in_one_sentence(project):
 
 
 @pytest.mark.parametrize("pack", [False, True])
-def test_a_copy_of_a_scored_frame_is_refused(tmp_path, pack):
+def test_a_copy_of_a_scored_frame_is_not_learned(tmp_path, pack):
     names = {"train": ["0001TP_006690", "0001TP_006720"], "val": ["0016E5_07959", "0016E5_07989"]}
-    camvid_segnet(tmp_path / "raw", (0, 1, 3, 4), names)  # both splits have the same pictures
+    camvid_segnet(tmp_path / "raw", (0, 1, 3, 4), names)
+    shutil.copy(tmp_path / "raw/val/0016E5_07959.png", tmp_path / "raw/train/0001TP_006690.png")
     params = PARAMS | {
         "pairs": {"town": PARAMS["pairs"]["town"] | {"target": "camvid"}},
         "data_sets": {"plain": PARAMS["data_sets"]["plain"], "camvid": {"kind": "camvid", "pack": pack}},
@@ -122,9 +125,11 @@ def test_a_copy_of_a_scored_frame_is_refused(tmp_path, pack):
     paths = {"camvid": {"root": str(tmp_path / "raw")}}
     workspace, params = Workspace(tmp_path), check_params(yaml.safe_dump(params), paths)
     prepare_pair(workspace, params, "town")
-    place = "packed/00000.zip!000000-" if pack else "raw/train/"
-    with pytest.raises(UserError, match=rf"{place}\w+\.png has a label to train on, and a copy of it is scored in"):
-        DomainPair.open(workspace, "town", params).few_labels(1)
+    pair = DomainPair.open(workspace, "town", params)
+    (learned,) = pair.few_labels(1).labeled_frames
+    assert "0001TP_006720" in learned.label
+    with pytest.raises(UserError, match="asks for 2 labeled frames, and camvid has 1"):
+        pair.few_labels(2)
 
 
 def test_a_recipe_that_learns_from_no_label_is_refused():

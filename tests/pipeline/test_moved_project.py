@@ -6,8 +6,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 import yaml
+from helpers.toy_photos import photo
 from helpers.toy_towns import TOWNS
-from labels.test_reader import CLASSES, PHOTO, save
+from labels.test_reader import CLASSES, save
 
 from crossfade.data import manifest
 from crossfade.data.manifest import Manifest
@@ -29,9 +30,9 @@ PARAMS = TOWNS | {
 
 
 def make(folder, monkeypatch):
-    for root in (folder / "data/inside", folder.parent / "outside"):
+    for first, root in ((0, folder / "data/inside"), (5, folder.parent / "outside")):
         for k in range(5):
-            save(f"{root}/images/{k}.png", PHOTO + k)
+            save(f"{root}/images/{k}.png", photo(first + k, CLASSES.shape))
             save(f"{root}/labels/{k}.png", CLASSES)
     monkeypatch.chdir(folder)
     Path("params.yaml").write_text(yaml.safe_dump(PARAMS))
@@ -60,7 +61,7 @@ def test_data_inside_move_with_the_project(tmp_path, monkeypatch, how, names_its
     prepare.prepare_pair(Workspace(), read_params(), "own")
     shutil.rmtree(tmp_path / "before", ignore_errors=True)
     inside = Manifest.load(Workspace().data("inside"))
-    assert np.array_equal(inside.image(inside.videos[0].frames[0].image), PHOTO)
+    assert np.array_equal(inside.image(inside.videos[0].frames[0].image), photo(0, CLASSES.shape))
     assert all(Path(file).is_file() for file in inside.files)
 
 

@@ -97,18 +97,18 @@ def test_what_cannot_be_read_again_is_used_as_it_is(project):
 
 def test_what_the_stage_has_made_is_kept(project, monkeypatch):
     folder, made = project
-    edit(folder, lambda params: params["data_sets"]["footage"].update(clips=2))
+    edit(folder, lambda params: params["data_sets"]["footage"].update(clips=5))
     monkeypatch.setattr("sys.argv", ["stages.download", "--data-set", "footage", "--workers", "1"])
     download()
     assert (shown(), made) == ({0}, ["footage"])
-    edit(folder, lambda params: params["data_sets"]["footage"].update(clips=3))
+    edit(folder, lambda params: params["data_sets"]["footage"].update(clips=6))
     assert (shown(), made) == ({0}, ["footage"] * 2)
 
 
 def test_what_dvc_has_restored_is_kept(project):
     """DVC puts another folder in place of the one that is known, and lists in dvc.lock what it was made of."""
     folder, made = project
-    edit(folder, lambda params: params["data_sets"]["footage"].update(clips=2))
+    edit(folder, lambda params: params["data_sets"]["footage"].update(clips=5))
     update_versions(Workspace())
     params = read_params()
     shutil.rmtree(Workspace().data("footage"))
@@ -122,7 +122,7 @@ def test_what_dvc_has_restored_is_kept(project):
     lock = {"schema": "2.0", "stages": {"download@footage": {"cmd": "python", "params": recorded}}}
     (folder / "dvc.lock").write_text(yaml.safe_dump(lock, sort_keys=False, indent=4))
     assert (shown(), made) == ({0}, [])
-    edit(folder, lambda params: params["data_sets"]["footage"].update(clips=3))
+    edit(folder, lambda params: params["data_sets"]["footage"].update(clips=6))
     assert (shown(), made) == ({0}, ["footage"])
 
 

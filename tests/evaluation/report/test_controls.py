@@ -12,7 +12,7 @@ from crossfade.core.yaml_files import parse
 from crossfade.evaluation.report import read_results
 from crossfade.evaluation.report.markdown import markdown
 from crossfade.evaluation.report.terminal import table_text
-from crossfade.pipeline.compare import read_comparison
+from crossfade.pipeline.compare import _record_gains, read_comparison
 from crossfade.pipeline.config.experiments import experiment_text
 from crossfade.pipeline.config.schema import check_params, read_params
 from crossfade.pipeline.workspace import Workspace
