@@ -11,7 +11,7 @@ BENCHMARKS = {
     "realtime": "a network in each CPU runtime, in float and in int8",
     "live": "the delay and the dropped frames of a stream",
     "key_frames": "a model with DAVSS, by the interval of its key frames",
-    "route": "the README's route by stage, beside an earlier version",
+    "route": "the route from init to export by stage, beside an earlier version",
     "int8": "the frozen encoder in crossfade's int8, in torchao and in ONNX Runtime",
     "scale": "the disk and the memory of a pipeline at full size",
     "gpu": "training and inference on a GPU",
