@@ -16,7 +16,7 @@ NETWORKS = {
         "channels": 16,
         "skip_channels": 8,
     },
-    "segformer": {"kind": "segformer", "channels": 16},
+    "segformer": {"kind": "segformer", "pretrained": False, "channels": 16},
     "fcn": {"kind": "fcn", "encoder": "resnet18", "pretrained": False, "channels": 16},
 }
 TMANET = {"kind": "tmanet", "frames": 3, "key_channels": 8, "value_channels": 16}
