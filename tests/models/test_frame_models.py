@@ -218,7 +218,7 @@ def test_transformer_heads_accept_other_encoders(kind):
 def test_mit_has_the_published_number_of_parameters():
     for name, millions in {"mit_b0": 3.32, "mit_b1": 13.15, "mit_b2": 24.20}.items():
         with torch.device("meta"), WithoutInitialization():
-            network = build_frame_model(FrameModelConfig(kind="segformer", encoder=name), 5)
+            network = build_frame_model(FrameModelConfig(kind="segformer", encoder=name, pretrained=False), 5)
         assert sum(p.numel() for p in network.encoder.parameters()) / 1e6 == pytest.approx(millions, abs=0.005)
 
 

@@ -41,7 +41,7 @@ NETWORKS = {
         "config": {"_model_class": "FPN", "encoder_name": "mobilenet_v2", "classes": 11},
         "multiple": 32,
     },
-    "segformer": {"channels": 8},
+    "segformer": {"channels": 8, "pretrained": False},
     "daformer": {"encoder": "mit_b0", "channels": 8, "pretrained": False},
     "psp": {"encoder": "resnet10t", "pretrained": False, "channels": 8},
     "fcn": {"encoder": "resnet10t", "pretrained": False, "channels": 8},
