@@ -208,7 +208,9 @@ def test_without_the_package_weights_come_from_the_hub_or_are_an_error(tmp_path,
 
 @pytest.mark.parametrize("kind", ["segformer", "daformer"])
 def test_transformer_heads_accept_other_encoders(kind):
-    network = build_frame_model(FrameModelConfig(kind=kind, encoder="resnet18", channels=16), 5).eval()
+    network = build_frame_model(
+        FrameModelConfig(kind=kind, encoder="resnet18", channels=16, pretrained=False), 5
+    ).eval()
     with torch.no_grad():
         output = network(torch.rand(1, 3, 64, 96))
     assert output.logits.shape == (1, 5, 16, 24)

@@ -89,7 +89,7 @@ def converted(system: System, state: State, where: str) -> Imported:
     published = {name: key for key, name in named.items() if name is not None}
     ours = {name: state[key] for name, key in published.items()}
     with WithoutInitialization():
-        network = build_video_network(config, classes).eval()
+        network = build_video_network(config.untrained(), classes).eval()
     wanted = network.state_dict()
     for name in wanted:
         if name.endswith(".num_batches_tracked") and name not in ours:  # missing in files of early versions of torch
