@@ -156,6 +156,7 @@ def test_mlflow_has_a_row_for_each_recipe_and_ranks_their_models(finished):
 @pytest.mark.parametrize("pair", ["own", "belt"])
 def test_the_printed_link_shows_each_recipes_miou_and_gain(pair, request, tmp_path):
     if pair == "belt" and not (DEMO / "artifacts/reports/belt").is_dir():
+        # The demo trains for too long to run in a test; the pair "own" always covers the same page.
         pytest.skip("make demo has not run")
     project, printed = (
         request.getfixturevalue("finished") if pair == "own" else (DEMO, call(DEMO, "crossfade", "compare"))
