@@ -19,7 +19,7 @@ MARKS = not cluster
 PROJECT = $(dir $(firstword $(wildcard mlflow.db demo/project/mlflow.db) .))
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo camvid quick test slow long weights lowest crash cluster golden lint tables docs model bench ui clean repository offline
+.PHONY: help install demo camvid quick test slow long weights lowest crash cluster golden lint tables docs model gpu bench ui clean repository offline
 
 help:   ## list the targets
 	@sed -n 's/^\([a-z]*\):[^#]*##/\1/p' Makefile | awk '{ name = $$1; $$1 = ""; printf "make %-8s%s\n", name, $$0 }'
@@ -82,6 +82,9 @@ model: $(READY)   ## train the models that come with crossfade again, for seven 
 	crossfade export artifacts/pretrained/street_model_dinov2/seed-0/dinov2 --format head --out $(SHIPPED)/street-dinov2
 	crossfade use street_model_dinov2_base && crossfade train --pair street_model_dinov2_base --recipe source_only
 	crossfade export artifacts/pretrained/street_model_dinov2_base/seed-0/dinov2 --format head --out $(SHIPPED)/street-dinov2-base
+
+gpu: $(READY)   ## check and measure this machine's GPU in ten minutes, without data or a network; a CPU gets toy sizes
+	python -m benchmarks.speed gpu
 
 bench: $(READY)   ## run the benchmarks that need no data, print one table
 	python -m benchmarks.speed run

@@ -7,6 +7,7 @@ A failed stage stops only the stages that depend on it. The next run does only w
 run `dvc repro` has nothing to do. ``PREFECT_HOME=.prefect prefect server start`` shows past runs and their artifacts.
 """
 
+from pathlib import Path
 from typing import Any
 
 from prefect import flow
@@ -15,9 +16,11 @@ from prefect.states import Completed, Failed
 
 from crossfade.cli.run import run_flow
 from crossfade.core.errors import UserError
+from crossfade.pipeline.budget import warn_of_laptop_budget
 from crossfade.pipeline.engines.choice import choose
 from crossfade.pipeline.engines.flow_run import INTERRUPTED, alone
 from crossfade.pipeline.engines.graph import read_graph, update_versions
+from crossfade.pipeline.engines.threads import visible_gpus
 from tasks.publish import publish
 from tasks.stage import cause_of, run_stages
 
@@ -47,6 +50,8 @@ def benchmark(
         update_versions()
         stages = read_graph(tuple(targets))
         engine.check(stages)
+        if on != "threads" or visible_gpus(gpus):  # before any job waits in a queue
+            warn_of_laptop_budget(Path())
     except UserError as error:
         return Failed(message=str(error))
     if (states := run_stages(stages, engine)) is None:

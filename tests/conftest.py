@@ -23,6 +23,8 @@ collect_garbage_rarely()  # as every command does
 keep_freed_memory()
 sys.dont_write_bytecode = False  # compile the tests and the library once, not in every process
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+# The expected numbers are a CPU's, also beside a GPU; `make gpu` checks that one.
+os.environ |= {"CROSSFADE_DEVICE": "cpu"} if sys.platform == "darwin" else {"CUDA_VISIBLE_DEVICES": ""}
 os.environ["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"  # as in an activated environment
 
 

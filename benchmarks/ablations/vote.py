@@ -61,7 +61,7 @@ def scores(result: Path, frames: LabeledSet) -> dict[str, float]:
     project = open_result(result)
     pair, network = project.pair, project.params.recipes[ADAPTED].network
     labeling = Labeling(pair, project.params.teachers[TEACHER], TEACHER, network, project.seed)
-    read, disputes, (places, _) = cache(labeling.stored.read), labeling.disputes(), labeling.frames
+    read, disputes, (places, _) = cache(labeling.stored().read), labeling.disputes(), labeling.frames
     truth = [resize_labels(ids, pair.target.size) for ids in _truth(pair.target, places, frames)]
 
     def vote_with(options: Mapping[str, object], regions: Disputes = disputes) -> Vote:

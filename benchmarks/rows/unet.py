@@ -15,11 +15,12 @@ import torch
 from numpy.typing import NDArray
 
 from benchmarks.domain_sets import LabeledSet
-from crossfade.data.clip import Clip
+from crossfade.data.clip import Clip, ClipParts
 from crossfade.data.dataset import fitted_size, frame_to_tensor, resize_frame, resize_labels
+from crossfade.data.decoded import Decoded
 from crossfade.data.label_space import IGNORE
 from crossfade.data.sampler import collate
-from crossfade.data.transforms.crop import crop_randomly
+from crossfade.data.transforms.crop import crop, draw_windows
 from crossfade.data.transforms.geometric import geometric
 from crossfade.data.transforms.photometric import photometric
 from crossfade.inference.enlarging import labels_at
@@ -105,8 +106,5 @@ def _options() -> SupervisedConfig:
 
 
 def _crop(image: NDArray[np.uint8], ids: NDArray[np.uint8]) -> Clip:
-    frame = Clip(
-        torch.from_numpy(image).permute(2, 0, 1)[None, None], torch.from_numpy(ids)[None, None].long(), {}, ("",)
-    )
-    cut = crop_randomly(frame, (CROP, CROP), balanced=True)[0]
-    return Clip(cut.frames / 255, cut.labels, {}, cut.names)
+    frame = Decoded.of(image, ids)
+    return crop([ClipParts([frame], {}, "", True)], draw_windows([frame], (CROP, CROP), balanced=True))

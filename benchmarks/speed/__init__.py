@@ -11,10 +11,11 @@ BENCHMARKS = {
     "realtime": "a network in each CPU runtime, in float and in int8",
     "live": "the delay and the dropped frames of a stream",
     "key_frames": "a model with DAVSS, by the interval of its key frames",
-    "route": "the route from init to export by stage, beside an earlier version",
+    "route": "the route from init to the scores by stage, beside an earlier version",
     "int8": "the frozen encoder in crossfade's int8, in torchao and in ONNX Runtime",
     "scale": "the disk and the memory of a pipeline at full size",
-    "gpu": "training and inference on a GPU",
+    "gpu": "the checks of `make gpu`",
+    "step": "the host's own work in a step of the GPU's recipe, beside an earlier version",
     "run": "reading data, key frames and live video in one table, which needs no data set",
 }
 """What each module measures."""

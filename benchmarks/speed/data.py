@@ -17,12 +17,11 @@ import cv2
 import numpy as np
 import psutil
 
-from crossfade.data import dataset as dataset_module
 from crossfade.data.clip import Clip
 from crossfade.data.dataset import ClipDataset, Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video, optical_flow_file
-from crossfade.data.sampler import StepSampler, batches
+from crossfade.data.sampler import StepSampler, collate
 from crossfade.data.shards import write_shards
 from crossfade.datasets.acquire.archive import open_archive
 from crossfade.datasets.acquire.extract import extract_members
@@ -134,7 +133,7 @@ def first_batch_rows() -> Iterator[dict[str, Any]]:
         def first() -> Iterator[Clip]:
             domain = Domain(Manifest.load(root), root, load_label_space("camvid11"), (192, 256), ("train",))
             dataset = ClipDataset(domain, (-1, 0), ((1, 0),), labels=True)
-            clips = batches(dataset, StepSampler(len(dataset), 4, seed=0))
+            clips = (collate([dataset[k] for k in each]) for each in StepSampler(len(dataset), 4, seed=0))
             next(clips)
             return clips
 
@@ -152,7 +151,6 @@ def first_batch_rows() -> Iterator[dict[str, Any]]:
 def reading_rows() -> Iterator[dict[str, Any]]:
     """Clips of two frames on one core, against only decoding the same files and inflating the whole optical flow."""
     cv2.setNumThreads(1)
-    dataset_module.CACHE_BYTES = 0
     for ending, size, small in (("png", SIZE, SMALL), ("jpg", (1080, 1920), SMALL), ("jpg", (1080, 1920), (512, 960))):
         with tempfile.TemporaryDirectory() as name:
             domain = _domain(Path(name), ending, size, small)
@@ -186,7 +184,6 @@ def reading_rows() -> Iterator[dict[str, Any]]:
 def shard_rows() -> Iterator[dict[str, Any]]:
     """The same clips from shards, against the data set."""
     cv2.setNumThreads(1)
-    dataset_module.CACHE_BYTES = 0
     for ending, size in (("png", SIZE), ("jpg", (1080, 1920))):
         with tempfile.TemporaryDirectory() as name:
             domain = _domain(Path(name), ending, size, SMALL)

@@ -1,4 +1,4 @@
-"""The experiment viper_cityscapes_dinov2 on imitated frames of full size: the time, memory and disk that it takes.
+"""The default recipe of viper_cityscapes_dinov2 on imitated frames of full size: its time, memory and disk.
 
 `python -m benchmarks.speed scale FOLDER --clips 30 300` runs the stages by `dvc repro`, with trainings of one step and
 random encoders, so that nothing is downloaded. On a CPU, `--teacher-frames 2` saves most of the time.
@@ -56,15 +56,13 @@ def write_clip(frames: list[Path], label: Path, size: tuple[int, int], seed: int
 def write_project(folder: Path, clips: int, teacher_frames: int | None = None) -> None:
     """Write a project with so many training clips of each data set, and one for the evaluation."""
     params = parse(experiment_text(NAME))
-    for entry in (*params["networks"].values(), *params["teachers"].values()):
-        entry["pretrained"] = False
-    for entry in (
-        params["pretraining"],
-        params["networks"]["dinov2_detail"]["pretraining"],
-        *params["recipes"].values(),
-    ):
-        training = entry.setdefault("training", {})
-        training["steps"] = min(1, training.get("steps", 1))
+    network, recipe = params["networks"]["dinov2_base"], params["recipes"]["adapted"]
+    params |= {"networks": {"dinov2_base": network}, "recipes": {"adapted": recipe}, "continued": {}}
+    del recipe["control"]
+    network["pretrained"], recipe["training"]["steps"], network["pretraining"]["training"]["steps"] = False, 1, 1
+    params["teachers"]["dinov2"] |= {"pretrained": False, "names": None, "regions": None}
+    for each in params["optical_flow"].values():
+        each |= {"estimator": "dis", "preset": "medium", "size": [512, 1024]}
     if teacher_frames:
         teacher = params["teachers"]["dinov2"]
         teacher |= {"frames": teacher_frames, "source_frames": teacher_frames, "label_every": None}
@@ -118,10 +116,9 @@ def size_of(pattern: str) -> int:
 
 
 def clips_per_second(domain: dataset.Domain) -> float:
-    """Read labeled clips of two frames with their optical flow on one core, as a loader's process does."""
+    """Read labeled clips of two frames with their optical flow on one core, as a reading thread does."""
     cv2.setNumThreads(1)
     torch.set_num_threads(1)
-    dataset.CACHE_BYTES = 0
     clips = dataset.ClipDataset(domain, (-1, 0), ((1, 0),), labels=True)
     return 10 / cpu(lambda: [clips[k % len(clips)].names for k in range(10)], 2)
 

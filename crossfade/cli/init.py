@@ -59,7 +59,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--distill", action="store_true", help="add `distilled`, a small, fast network that learns from it"
     )
     own.add_argument("--memory", action="store_true", help="add `memory`, which is faster on video and less accurate")
-    add_budget(own, "laptop")
+    add_budget(own, "that of this machine")
 
 
 def main(options: argparse.Namespace) -> int:
@@ -102,11 +102,13 @@ def main(options: argparse.Namespace) -> int:
 
 def _plan(options: argparse.Namespace) -> "Experiment":
     """Plan the experiment for the user's own data, check the labels, and print what was found."""
+    from crossfade.core.device import choose_device
     from crossfade.datasets.given_labels import STREETS, names_streets, paths_of
     from crossfade.datasets.inspection import Side
     from crossfade.evaluation.label_check import check_domains
     from crossfade.pipeline.adaptation.init_experiment import plan_experiment
-    from crossfade.pipeline.config.students import BUDGETS, STCL
+    from crossfade.pipeline.budget import fitting_budget
+    from crossfade.pipeline.config.students import STCL
     from crossfade.pipeline.named_models import load_named_model
 
     labels: Path | Literal[False] | None = False if str(options.target_labels) == "none" else options.target_labels
@@ -117,8 +119,11 @@ def _plan(options: argparse.Namespace) -> "Experiment":
     target = Side(options.target, labels, options.target_classes, options.labels, test=options.test)
     extras = {"distill": options.distill, "memory": options.memory, "streets": names_streets(options.source)}
     others = [*dict.fromkeys([STCL] * (not options.lean) + (options.recipe or []))]
-    own = plan_experiment(source, target, options.classes, options.budget or BUDGETS[0], others, **extras)
+    device = None if options.budget else choose_device()
+    budget = options.budget if device is None else fitting_budget(device)
+    own = plan_experiment(source, target, options.classes, budget, others, **extras)
     said = [*own.sentences]
+    said += [] if device is None else [f"the budget {budget} suits this machine's {device}; --budget chooses the other"]
     if own.street_space is not None:
         said += check_domains(load_named_model("street-lite0"), own.street_space, own.source, own.assumed_target)
     print("\n".join(said), end="\n\n")

@@ -196,7 +196,7 @@ def add_budget(parser: argparse._ActionsContainer, default: str) -> None:
 
 
 def runtime_of(options: argparse.Namespace) -> "Runtime":
-    """Build a training's `Runtime`. On a CPU it has no data loader workers, because the training needs all cores.
+    """Build a training's `Runtime`. On a CPU no threads decode ahead, because the training needs all cores.
 
     On GPUs, the workers are divided among the training processes on this machine, and between the source and the
     target, each of which gets at most `MAX_LOADERS`.

@@ -3,7 +3,6 @@
 import argparse
 import importlib.util
 import os
-import shutil
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -48,12 +47,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Check the project, then replace this process by the flow, which handles signals and logging in its own way."""
-    from crossfade.pipeline.budget import warn_of_laptop_budget
-
     command = flow_command(options)
-    is_cluster = options.on.startswith(("slurm", "ray"))
-    if options.gpus != 0 and (is_cluster or shutil.which("nvidia-smi")):  # before any job waits in a queue
-        warn_of_laptop_budget(Path())
     print("reading the graph and starting Prefect …", flush=True)  # takes a minute on a busy machine
     os.execv(sys.executable, command)
 

@@ -190,7 +190,7 @@ def _arguments(description: str | None, names: Sequence[str]) -> argparse.Namesp
     for name, flag in flags.items():
         parser.add_argument(flag, required=True, type=at_least(0) if name == "seed" else str)
     add_runtime(parser)
-    parser.add_argument("--compile", action="store_true", help="torch.compile the network")
+    parser.add_argument("--compile", action="store_true", default=None, help="torch.compile any training")
     parser.add_argument("--figure-every", type=at_least(0), default=100, help="steps between logged images; 0: none")
     parser.add_argument(
         "--checkpoint-every",

@@ -1,7 +1,7 @@
 """The CPU cores that this process may use."""
 
 MAX_LOADERS = 8
-"""The most processes or threads that read one domain for a training. Each process takes a third of a GiB."""
+"""The most threads that decode one domain for a training."""
 
 
 def available_cores() -> int:

@@ -151,8 +151,8 @@ def takes_threads(device: torch.device) -> bool:
 
 
 def may_be_any(mask: Tensor) -> bool:
-    """Return `mask.any()` on the CPU, and True on a GPU, where skipping work would cost more than doing it."""
-    return mask.device.type != "cpu" or bool(mask.any())
+    """Return `mask.any()` on the CPU, and True on a GPU or in a graph, where asking costs more than the work."""
+    return mask.device.type != "cpu" or torch.compiler.is_compiling() or bool(mask.any())
 
 
 @contextmanager

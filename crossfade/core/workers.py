@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 Result = TypeVar("Result")
 
 
-def end_with_parent() -> None:
+def _end_with_parent() -> None:
     """Make this worker of `multiprocessing` exit as soon as the process that asked for it has ended."""
 
     def watch(parent: BaseProcess) -> None:
@@ -40,6 +40,6 @@ def in_processes(
 
 
 def _start_worker(prepare: Callable[[], None] | None) -> None:
-    end_with_parent()
+    _end_with_parent()
     if prepare is not None:
         prepare()

@@ -1,13 +1,18 @@
 """The input of every method: batches of short clips with optical flow and, where known, labels."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass, field
+from typing import Any, Generic, NamedTuple, TypeVar
 
 import torch
 from torch import Tensor
 
 from crossfade.core.device import moved
+from crossfade.data.decoded import Decoded
 from crossfade.media.optical_flow.field import OpticalFlow
+
+FrameT = TypeVar("FrameT")
+FlowT = TypeVar("FlowT")
 
 
 @dataclass(frozen=True)
@@ -22,14 +27,14 @@ class Clip:
             of the current frame cannot be reached (the video begins, or frames are too far apart in time), another
             frame takes its place; optical flow between frames that are not related is zero and nowhere valid.
         names: one name per clip, "split/video/frame", which names its current frame.
-        uncropped: in a training with `keep_aspect`, the clip that each of these crops is from, on the host.
+        uncropped: in a training with `keep_aspect`, the frame that each crop of a current frame is from.
     """
 
     frames: Tensor
     labels: Tensor | None
     optical_flow: dict[tuple[int, int], OpticalFlow]
     names: tuple[str, ...]
-    uncropped: tuple["Clip", ...] = field(default=(), kw_only=True, repr=False)
+    uncropped: tuple[Decoded, ...] = field(default=(), kw_only=True, repr=False)
 
     @property
     def length(self) -> int:
@@ -50,16 +55,47 @@ class Clip:
 
     def to(self, device: torch.device | str) -> "Clip":
         """Return the clips on another device."""
-        return self._moved(lambda tensor: moved(tensor, device))
+        labels = None if self.labels is None else moved(self.labels, device)
+        optical_flow = {pair: each.to(device) for pair, each in self.optical_flow.items()}
+        return Clip(moved(self.frames, device), labels, optical_flow, self.names)
 
-    def pin_memory(self) -> "Clip":
-        """Return the clips in pinned memory; torch's DataLoader calls this."""
-        return self._moved(Tensor.pin_memory)
 
-    def _moved(self, move: Callable[[Tensor], Tensor]) -> "Clip":
-        frames, labels = move(self.frames), None if self.labels is None else move(self.labels)
-        optical_flow = {pair: OpticalFlow(move(m.flow), move(m.valid)) for pair, m in self.optical_flow.items()}
-        return Clip(frames, labels, optical_flow, self.names)
+class Part(NamedTuple):
+    """A frame or an optical flow that is yet to be read; the same one has the same `key` in every clip."""
+
+    key: Hashable
+    read: Callable[[], Decoded | OpticalFlow]
+
+
+@dataclass(frozen=True)
+class ClipParts(Generic[FrameT, FlowT]):
+    """One clip, before it is joined into a batch; the attributes are those of `Clip`."""
+
+    frames: Sequence[FrameT]
+    optical_flow: dict[tuple[int, int], FlowT]
+    name: str
+    has_labels: bool
+
+    def mapped(self, function: Callable[[Any], Any]) -> "ClipParts[Any, Any]":
+        """Apply a function to each frame and each optical flow."""
+        optical_flow = {pair: function(each) for pair, each in self.optical_flow.items()}
+        return ClipParts([*map(function, self.frames)], optical_flow, self.name, self.has_labels)
+
+
+DecodedClip = ClipParts[Decoded, OpticalFlow]
+
+
+def joined(clips: Sequence[DecodedClip], stack: Callable[[list[Tensor]], Tensor] = torch.stack) -> Clip:
+    """Join clips into a batch, on their device; `stack` gets the same part of each clip, and may crop it."""
+    first = clips[0]
+    pixels = torch.stack([stack([clip.frames[k].pixels for clip in clips]) for k in range(len(first.frames))], 1)
+    motions = {pair: [clip.optical_flow[pair] for clip in clips] for pair in first.optical_flow}
+    optical_flow = {
+        pair: OpticalFlow(stack([each.flow[0] for each in own]), stack([each.valid[0] for each in own]))
+        for pair, own in motions.items()
+    }
+    labels = pixels[:, :, 3].long() if first.has_labels else None
+    return Clip(pixels[:, :, :3].float().div_(255), labels, optical_flow, tuple(clip.name for clip in clips))
 
 
 @dataclass(frozen=True)

@@ -3,10 +3,10 @@
 import copy
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import groupby
 from pathlib import Path
-from typing import Any, final
+from typing import final
 
 import cv2
 import numpy as np
@@ -15,7 +15,8 @@ from torch import Tensor
 from torch.utils.data import Dataset
 
 from crossfade.core.errors import UserError
-from crossfade.data.clip import Clip
+from crossfade.data.clip import Clip, ClipParts, Part, joined
+from crossfade.data.decoded import Decoded
 from crossfade.data.input_size import InputSize, original_shape
 from crossfade.data.label_space import IGNORE, LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video, optical_flow_file
@@ -23,9 +24,6 @@ from crossfade.data.scans import scan, stored
 from crossfade.media.images import read_image, read_label
 from crossfade.media.optical_flow.archive import MAX_UPSCALING, OpticalFlowArchive, check_fits
 from crossfade.media.optical_flow.field import OpticalFlow
-
-CACHE_BYTES = 1 << 30
-"""Decoded data sets up to this many bytes, labels included, are kept in memory, except by worker processes."""
 
 RESIZE_VERSION = 2
 """The version of the resizing code; raising it invalidates existing shards."""
@@ -244,8 +242,7 @@ class ClipDataset(Dataset[Clip]):
         self.domain = domain
         self.offsets, self.pairs, self.labels = tuple(offsets), tuple(optical_flow), labels
         self.videos = domain.videos
-        decoded = sum(len(v.frames) for v in self.videos) * domain.size[0] * domain.size[1] * (3 + labels)
-        self._reader = _Reader(domain, decoded <= CACHE_BYTES, crop)
+        self._reader = _Reader(domain, labels, crop)
         self.items = [(v, k) for v in range(len(self.videos)) for k in self._newest_frames(v, every_frame)]
         if not self.items:
             what = "labeled frame" if labels else "frame"
@@ -266,14 +263,18 @@ class ClipDataset(Dataset[Clip]):
 
     def __getitem__(self, index: int) -> Clip:
         """Read one clip, as a batch of one; errors as in `Domain.image` and `Domain.label`."""
-        v, now = self.items[index]
-        video = self.videos[v]
-        frames = self._frames(v, now)
-        images = torch.cat([self._reader.image(v, k) for k in frames])
-        labels = torch.stack([self._reader.label(v, k) for k in frames])[None] if self.labels else None
-        optical_flow = {(i, j): self._reader.optical_flow(v, frames[i], frames[j]) for i, j in self.pairs}
-        name = f"{video.split}/{video.name}/{now}"
-        return Clip(images[None].float().div_(255), labels, optical_flow, (name,))
+        return joined([self.parts(index).mapped(lambda part: part.read())])
+
+    def parts(self, index: int) -> ClipParts[Part, Part]:
+        """List what a clip consists of, without reading it."""
+        (v, now), reader = self.items[index], self._reader
+        video, frames, own = self.videos[v], self._frames(v, now), (id(self.domain), v)
+        optical_flow = {
+            (i, j): Part((*own, frames[i], frames[j]), partial(reader.optical_flow, v, frames[i], frames[j]))
+            for i, j in self.pairs
+        }
+        pictures = [Part((*own, k), partial(reader.frame, v, k)) for k in frames]
+        return ClipParts(pictures, optical_flow, f"{video.split}/{video.name}/{now}", self.labels)
 
     def class_counts(self) -> np.ndarray:
         """Count the pixels of K classes in the newest frames of N clips, as (N, K) int64; reads all labels."""
@@ -336,8 +337,12 @@ class JoinedClips(Dataset[Clip]):
         return len(self.many) + self.repeats * len(self.few)
 
     def __getitem__(self, index: int) -> Clip:
+        return joined([self.parts(index).mapped(lambda part: part.read())])
+
+    def parts(self, index: int) -> ClipParts[Part, Part]:
+        """See ClipDataset."""
         beyond = index - len(self.many)
-        return self.many[index] if beyond < 0 else self.few[beyond % len(self.few)]
+        return self.many.parts(index) if beyond < 0 else self.few.parts(beyond % len(self.few))
 
     def class_counts(self) -> np.ndarray:
         """Count the pixels of each class in each clip, as (N, K); see `ClipDataset.class_counts`."""
@@ -350,17 +355,11 @@ Clips = ClipDataset | JoinedClips
 
 @final
 class _Reader:
-    """Reads frames, labels and optical flow of a domain at its size, and caches frames and labels if `keep`."""
+    """Reads frames, their labels if wanted, and optical flow of a domain at its size. Several threads may use it."""
 
-    def __init__(self, domain: Domain, keep: bool, crop: tuple[int, int] | None) -> None:
-        self.domain, self.keep, self.crop = domain, keep, crop
-        self.images: dict[tuple[int, int], Tensor] = {}
-        self.label_maps: dict[tuple[int, int], Tensor] = {}
+    def __init__(self, domain: Domain, labels: bool, crop: tuple[int, int] | None) -> None:
+        self.domain, self.labels, self.crop = domain, labels, crop
         self.archives: dict[int, OpticalFlowArchive | None] = {}
-
-    def __getstate__(self) -> dict[str, Any]:
-        """Return the state for a worker process, with empty caches and caching turned off."""
-        return self.__dict__ | {"keep": False, "images": {}, "label_maps": {}, "archives": {}}
 
     @cached_property
     def _videos(self) -> tuple[Video, ...]:
@@ -379,25 +378,11 @@ class _Reader:
         archive = self._archive(v)
         return frozenset() if archive is None else frozenset(archive.pairs)
 
-    def image(self, v: int, k: int) -> Tensor:
-        """Read frame `k` of video `v`, (1, 3, H, W) uint8."""
-        if (v, k) in self.images:
-            return self.images[v, k]
-        tensor = torch.from_numpy(self.sized(v).image(self._videos[v], k)).permute(2, 0, 1)[None].contiguous()
-        if self.keep:
-            self.images[v, k] = tensor
-        return tensor
-
-    def label(self, v: int, k: int) -> Tensor:
-        """Read the label of frame `k` of video `v`, (H, W) int64; 255 everywhere if the frame is not labeled."""
-        if (v, k) in self.label_maps:
-            return self.label_maps[v, k].long()
-        if self._videos[v].frames[k].label is None:
-            return torch.full(self.sized(v).size, IGNORE)
-        tensor = torch.from_numpy(self.sized(v).label_of(self._videos[v], k).copy())
-        if self.keep:
-            self.label_maps[v, k] = tensor
-        return tensor.long()
+    def frame(self, v: int, k: int) -> Decoded:
+        """Read frame `k` of video `v`."""
+        domain, video = self.sized(v), self._videos[v]
+        ids = domain.label_of(video, k) if self.labels and video.frames[k].label else None
+        return Decoded.of(domain.image(video, k), ids)
 
     def optical_flow(self, v: int, i: int, j: int) -> OpticalFlow:
         """Read the optical flow i→j at the domain's size; zero and nowhere valid if there is none."""

@@ -55,7 +55,7 @@ def prepare(config: ViperConfig, folder: Path, workers: int = 1) -> Manifest:
             videos += _index_sequence(root, split, sequence, config, missing)
     if not videos:
         raise UserError(f"no labeled frame in {root} has a number that is a multiple of {config.step}: lower `step`")
-    hint = "extract the archives of in-between images (*[1-9]), or lower `before`"
+    hint = "extract the archives of in-between images (*[2-9], and *1 for a `before` above 8), or lower `before`"
     check_complete(missing, len(videos) * (config.before + 1), hint)
     reading = Reading(labels="palette", ego_class=CAR)
     height, width = read_image(root, videos[0].frames[0].image).shape[:2]
@@ -117,8 +117,8 @@ VIPER = DatasetSpec(
     ),
     instructions="""\
   1. Register at https://playing-for-benchmarks.org/download/ and agree to the terms; a link is sent by e-mail.
-  2. Download the training images as jpg (frames *0, and *[1-9] for their neighbors) and the semantic class labels (*0,
-     and *[1-9] for labels of the neighbors); the page states the size of each part.
+  2. Download the training images as jpg (the parts *0, and *[2-9] for their neighbors) and the semantic class labels
+     (*0, and *[2-9] for labels of the neighbors). By default, the part *1 is not needed.
   3. Do not extract them. Run
        crossfade use {name}=path/to/….zip {name}=path/to/….zip …
      Every `step`-th frame and the `before` frames that precede it are extracted.""",

@@ -4,6 +4,7 @@ import math
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain, islice
 from typing import Any
 
 import numpy as np
@@ -15,9 +16,11 @@ from crossfade.core.errors import UserError
 from crossfade.core.files import read_json
 from crossfade.core.progress import tracked
 from crossfade.core.spacing import spread_evenly
+from crossfade.core.threads import prefetched
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import STRETCHED, Domain, VideoFrame, fitted_size, frames_in_order, resize_labels, stretch
 from crossfade.data.manifest import Video, are_stills
+from crossfade.evaluation.batched import BatchedStream
 from crossfade.evaluation.config import scoring_of
 from crossfade.evaluation.frames import SAMPLED_FRAMES
 from crossfade.evaluation.metrics import METRICS, Metric, Motion, Sample
@@ -32,10 +35,13 @@ from crossfade.media.optical_flow.archive import OpticalFlowArchive, check_fits
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.media.video.sizes import usual_shape
 from crossfade.models.frame.base import resized_labels
+from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
 WARM_UP = 3
 """Number of initial frames that are excluded from the timing."""
+READ_AHEAD = 8
+"""The frames that a thread decodes in advance for a GPU."""
 EXACT = "exact"
 REFERENCE = "source model"
 """The caption of the reference network."""
@@ -76,8 +82,8 @@ def evaluate(
     """Run the network over every video of the domain's splits, frame by frame, and compute all metrics.
 
     Accuracy is measured at the labels' own size (logits are upsampled), temporal consistency on the grid of the optical
-    flow, speed one frame at a time. Where no frame has a label, accuracy is None throughout, and everything that needs
-    no label is measured all the same.
+    flow, speed one frame at a time; on a GPU, a network without a temporal module reads batches. Where no frame has a
+    label, accuracy is None throughout, and everything that needs no label is measured all the same.
 
     Args:
         network: left in eval mode on `device`.
@@ -164,13 +170,21 @@ def _predict_samples(
     """
     source, position = _optical_flow_source(whole), 0
     usual = usual_shape([video.size for video in whole.videos] or [whole.size])
-    for video in whole.videos:
-        # A photo of another shape is scored as `predict` segments it.
-        domain = whole.at(fitted_size(video.size, whole.size)) if stretch(video.size, usual) > STRETCHED else whole
+    # A photo of another shape is scored as `predict` segments it.
+    domains = [
+        whole.at(fitted_size(video.size, whole.size)) if stretch(video.size, usual) > STRETCHED else whole
+        for video in whole.videos
+    ]
+    every: Iterator[VideoFrame] = chain.from_iterable(map(frames_in_order, domains, whole.videos))
+    batched = None
+    if torch.device(device).type != "cpu" and isinstance(networks[0].temporal, NoMemory):
+        batched = BatchedStream(scoring_of(whole).stream(networks[0]), device)
+        every = batched.ahead(prefetched(every, READ_AHEAD))
+    for video, domain in zip(whole.videos, domains, strict=True):
         inner, *others = [scoring_of(domain).stream(network) for network in networks]
-        stream = SteadyStream(inner) if steady else inner
+        stream = SteadyStream(batched or inner) if steady else batched or inner
         previous: Tensor | None = None
-        frames = zip(frames_in_order(domain, video), _read_optical_flow(domain, video, source), strict=True)
+        frames = zip(islice(every, len(video.frames)), _read_optical_flow(domain, video, source), strict=True)
         for k, (frame, (backward, forward)) in enumerate(frames):
             if k and not are_neighbors(frame.time - video.frames[k - 1].time):
                 for each in (stream, *others):
@@ -178,7 +192,7 @@ def _predict_samples(
                         each.forget()
             start = time.perf_counter()
             logits, prediction = _predict(stream, frame, domain, device)
-            seconds = time.perf_counter() - start
+            seconds = time.perf_counter() - start + (batched.seconds if batched else 0.0)
             current, motion = resized_labels(prediction, domain.size), None
             if previous is not None and source is not None and (backward is not None or forward is not None):
                 motion = Motion(current, previous, backward, forward, source)

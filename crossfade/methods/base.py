@@ -149,6 +149,9 @@ class Method(ABC):
     single_frames: ClassVar[bool] = False
     """Whether the method can train only networks that take a single frame as input."""
 
+    one_graph: ClassVar[bool] = False
+    """Whether `compile` makes one graph of all tensor operations of a step; long trainings on CUDA then call it."""
+
     config: MethodConfig
 
     def __init__(self, config: MethodConfig, network: VideoNetwork, class_names: Sequence[str]) -> None:
@@ -192,6 +195,10 @@ class Method(ABC):
         """
         vars(self).update(_move_to_device(vars(self), device))
         return self
+
+    def compile(self, **options: Any) -> None:
+        """Compile the steps, or by default only their frame model; the options are those of `torch.compile`."""
+        self.network.frame.compile(**options)
 
     @property
     def source_needs(self) -> ClipNeeds | None:

@@ -6,18 +6,21 @@ pretraining and the control the same crops, loss and averaging.
 
 A few hundred crops show too little of the target for the head to learn what is clutter. So the last steps freeze the
 encoder, whose features can then be cached, and fit the head to whole frames.
+
+A step has two halves. The host chooses the `_Phase`, and joins the frames. All else is tensor operations of fixed
+shapes that read no value back, so each phase compiles as one graph.
 """
 
 import math
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import Any, Literal, final
+from typing import Any, Literal, NamedTuple, final
 
 import numpy as np
 import torch
 from pydantic import Field, field_validator
 from torch import Tensor
+from torch.optim.swa_utils import get_ema_multi_avg_fn
 
 from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip, ClipNeeds
@@ -27,16 +30,15 @@ from crossfade.data.sampler import collate
 from crossfade.data.transforms.geometric import GeometricConfig
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric
 from crossfade.data.transforms.target_style import recolored
-from crossfade.data.transforms.zoomed_crop import zoomed_crops
+from crossfade.data.transforms.zoomed_crop import Uncropped, zoomed_crops
 from crossfade.methods.base import Method, MethodConfig, StepOutput
-from crossfade.methods.components.ema_teacher import frozen_copy, update_ema
+from crossfade.methods.components.ema_teacher import frozen_copy
 from crossfade.methods.components.forward import enlarged_cross_entropy
 from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_sampling
 from crossfade.methods.components.mixing import class_mask, pick_classes, present_classes
-from crossfade.methods.components.whole_frames import WholeFrames
+from crossfade.methods.components.whole_frames import Encoded, WholeFrames
 from crossfade.models.batch_norm import batch_norms, copy_statistics
 from crossfade.models.frame.base import FrameOutput
-from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.frozen.patches import batch_loss
 from crossfade.models.losses.cross_entropy import cross_entropy
 from crossfade.models.losses.dice import dice_loss
@@ -116,6 +118,14 @@ class MeanTeacherConfig(MethodConfig):
             raise UserError("whole_frames needs keep_aspect: true in the training: set that, or set whole_frames to 0")
 
 
+class _Phase(NamedTuple):
+    """What a stretch of steps does: whether BatchNorm layers gather statistics, and how the target is learned."""
+
+    gathers_statistics: bool
+    renews: bool
+    on_whole_frames: bool
+
+
 @final
 class MeanTeacher(Method):
     """Trains on crops of the source, and of the target if it has pseudo-labels, with cross-entropy and Dice."""
@@ -124,17 +134,21 @@ class MeanTeacher(Method):
     config: MeanTeacherConfig
 
     single_frames = True
+    one_graph = True
 
     def __init__(self, config: MeanTeacherConfig, network: VideoNetwork, class_names: Sequence[str]) -> None:
         super().__init__(config, network, class_names)
         self.average = frozen_copy(network)
         self._anchor = 1.0 if config.anchor is None else config.anchor
         self._decay = 0.0
+        self._phase: _Phase | None = None
+        self._held: list[Tensor] = []
+        self._averaged: tuple[list[Tensor], list[Tensor]] = [], []
+        self._run: Callable[..., dict[str, Tensor]] = MeanTeacher._losses
         if config.whole_frames:
-            if config.teacher is None or find_detailed(network.frame) is None:
-                raise UserError("whole_frames needs a `teacher` and a network of the kind detailed_vit: set it to 0")
-            with self._encoder_frozen(True):
-                self._whole_frames = WholeFrames(network)
+            if config.teacher is None:
+                raise UserError("whole_frames needs a `teacher`: set it to 0")
+            self._whole_frames = WholeFrames(network)
 
     def set_teacher_share(self, share: float) -> None:
         """Take the teacher's share of the vote on the pseudo-labels as the anchor, unless the options state one."""
@@ -146,40 +160,66 @@ class MeanTeacher(Method):
         share = 1.0 if self._anchor >= 0.5 else STORED_FRAMES
         return None if self.config.is_source_only else ClipNeeds(labeled_share=share)
 
+    def compile(self, **options: Any) -> None:
+        """See Method."""
+        self._run = torch.compile(MeanTeacher._losses, **options)
+
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
         """Compute one loss for the crops of both domains."""
         assert source is not None
         p, self._decay = self.config, math.exp(-1 / (AVERAGED * total))
-        self.network.train()
-        for layer in () if p.new_head and step < NEW_STATISTICS * total else batch_norms(self.network):
-            layer.eval()  # so that the weights settle on the statistics that are deployed, not on those of two crops
         first_whole = total - round(p.whole_frames * total)
         if step == first_whole:
             self.network.load_state_dict(self.average.state_dict())
+        renews = self._anchor < 0.5 and STORED_ALONE * first_whole <= step < first_whole
+        phase = _Phase(p.new_head and step < NEW_STATISTICS * total, renews, step >= first_whole)
+        if phase != self._phase or not self.network.training:
+            self._enter(phase)
+        encoded = self._whole_frames.encoded(target) if target is not None and phase.on_whole_frames else None
+        return StepOutput(self._run(self, _frames(source), target and _frames(target), encoded, renews))
 
-        if target is not None:
-            source = recolored(source, target, p.recolor)
-        crops = [zoomed_crops(source, p.geometric)]
-        if target is not None and p.teacher is not None and step < first_whole:
+    def _enter(self, phase: _Phase) -> None:
+        """Set the modes and what learns. Walking through the network at every step would keep a GPU waiting."""
+        self._release()
+        self._phase = phase
+        self.network.train()
+        for layer in () if phase.gathers_statistics else batch_norms(self.network):
+            layer.eval()  # so that the weights settle on the statistics that are deployed, not on those of two crops
+        if self.config.new_head or phase.on_whole_frames:
+            self._held = [each for each in self.network.frame.parameter_groups()["encoder"] if each.requires_grad]
+        for each in self._held:
+            each.requires_grad_(False)
+        pairs = [*zip(self.average.parameters(), self.network.parameters(), strict=True)]
+        self._averaged = [mean for mean, own in pairs if own.requires_grad], [x for _, x in pairs if x.requires_grad]
+
+    def _release(self) -> None:
+        for each in self._held:
+            each.requires_grad_(True)
+        self._phase, self._held = None, []
+
+    def _losses(
+        self, source: Uncropped | Clip, target: Uncropped | Clip | None, encoded: Encoded | None, renews: bool
+    ) -> dict[str, Tensor]:
+        p = self.config
+
+        def of_source() -> Clip:
+            crops = zoomed_crops(source, p.geometric)
+            return crops if target is None else recolored(crops, source, target, p.recolor)
+
+        crops = [of_source()]
+        if target is not None and p.teacher is not None and encoded is None:
             labeled = zoomed_crops(target, p.target_geometric)
-            if step >= STORED_ALONE * first_whole:
-                labeled = self._renewed(labeled)
-            crops.append(self._pasted(zoomed_crops(source, p.geometric), labeled))
+            crops.append(self._pasted(of_source(), self._renewed(labeled) if renews else labeled))
         batch = photometric(collate(crops), p.photometric)
-
-        with self._encoder_frozen(p.new_head or step >= first_whole):
-            output = self.network.frame(batch.now)
-        terms = self._terms("crops", output, batch.labels_now, self.true_weight(batch.labels_now))
-        if target is not None and step >= first_whole:
-            terms |= self._whole_frame_terms(target)
-        return StepOutput(terms)
-
-    def _whole_frame_terms(self, target: Clip) -> dict[str, Tensor]:
-        """Compute the loss on the frames with stored pseudo-labels, without class weights, which enlarge things."""
-        if not (frames := [each for each in target.uncropped if (each.labels_now != IGNORE).any()]):
-            return {}
-        crops, labels, patches = self._whole_frames.sample(frames, (target.now.shape[2], target.now.shape[3]))
-        terms = self._terms("whole_frames", self.network.frame.decode(crops), labels)
+        terms = self._terms(
+            "crops", self.network.frame(batch.now), batch.labels_now, self.true_weight(batch.labels_now)
+        )
+        if encoded is None:
+            return terms
+        assert isinstance(target, Uncropped)
+        # These terms have no class weights, which enlarge things.
+        features, labels, patches = self._whole_frames.sample(target, encoded)
+        terms.update(self._terms("whole_frames", self.network.frame.decode(features), labels))
         return terms | {"patches": batch_loss(self.network.frame, patches)[0]}
 
     def _terms(
@@ -195,8 +235,6 @@ class MeanTeacher(Method):
     @torch.no_grad()
     def _renewed(self, crops: Clip) -> Clip:
         """Replace the stored labels of crops, and fill their gaps, where the averaged network outweighs the anchor."""
-        if self._anchor >= 0.5:
-            return crops
         stored = crops.labels_now
         logits = self.average.frame(crops.now).logits.float()
         if self.class_weights is not None:  # they make it overstate rare classes, which would grow with each renewal
@@ -214,25 +252,19 @@ class MeanTeacher(Method):
         frames = torch.where(mask[:, None, None], source.frames, target.frames)
         return replace(target, frames=frames, labels=torch.where(mask, source.labels_now, target.labels_now)[:, None])
 
-    @contextmanager
-    def _encoder_frozen(self, is_frozen: bool) -> Iterator[None]:
-        held = [each for each in self.network.frame.parameter_groups()["encoder"] if is_frozen and each.requires_grad]
-        for each in held:
-            each.requires_grad_(False)
-        try:
-            yield
-        finally:
-            for each in held:
-                each.requires_grad_(True)
-
     def sampling_weights(self, source: Clips) -> np.ndarray | None:
         """See Method."""
         return rare_class_sampling(source, self.config.rare_classes)
 
     def after_step(self, step: int) -> None:
         """Update the average."""
-        update_ema(self.average, self.network, self._decay, buffers=False)
-        copy_statistics(self.average, self.network)
+        get_ema_multi_avg_fn(self._decay)(*self._averaged, None)
+        if self._phase and self._phase.gathers_statistics:
+            copy_statistics(self.average, self.network)
+
+    def finish(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
+        """Let the encoder learn again, should the network be trained further."""
+        self._release()
 
     def state_dict(self) -> dict[str, Any]:
         """See Method."""
@@ -250,3 +282,8 @@ class MeanTeacher(Method):
     def rule(self) -> str:
         """See Method."""
         return "last step, moving average"
+
+
+def _frames(clip: Clip) -> Uncropped | Clip:
+    """Return what crops are cut from, without the names, for each of which a graph would be compiled anew."""
+    return Uncropped.of(clip.uncropped, clip.now.shape[2:]) if clip.uncropped else replace(clip, names=())

@@ -19,7 +19,6 @@ weighted by the share of confident pixels (published: by 1). Crops come from the
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from pathlib import Path
 from typing import Any, Literal, Self, final
 
 import torch
@@ -31,6 +30,7 @@ from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.label_space import IGNORE
 from crossfade.data.transforms.photometric import as_input, photometric_frames, wrapped
 from crossfade.data.transforms.target_style import transfer_color
+from crossfade.data.transforms.zoomed_crop import Uncropped
 from crossfade.methods.components.category_alignment import AlignmentConfig, CategoryAlignment
 from crossfade.methods.components.cross_domain_mixing import (
     BlendConfig,
@@ -87,7 +87,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
         source_fused: Loss weight of the mixed source domain.
         target_fused: Loss weight of the mixed target domain.
         self_training: Loss weight of the augmented target without patches (published: 1).
-        whole_frames: Loss weight of crops and patches from the cached features of the target's whole frames. It is
+        whole_frames: Loss weight of crops and patches from the features of the target's whole frames. It is
             for a `detailed_vit` with a frozen encoder, and needs offline pseudo-labels and the training's
             `keep_aspect`; 0: off.
         target_weight: λ_T, a further factor of `target_fused` and `self_training`.
@@ -209,6 +209,11 @@ class STCL(PseudoLabelMethod):
         self.bank = LongTailBank(self.num_classes, listed, m.tail_min_pixels, class_pixels)
         self.templates: Templates | None = None
         self.whole_frames = WholeFrames(network) if config.whole_frames > 0 else None
+        if self.whole_frames and any(each.requires_grad for each in network.frame.parameter_groups()["encoder"]):
+            raise UserError(
+                "whole_frames needs a network without trained_blocks: set whole_frames: 0, and self_training: 1 for a "
+                "loss on the unmixed target"
+            )
 
     @property
     def source_needs(self) -> ClipNeeds | None:
@@ -223,11 +228,6 @@ class STCL(PseudoLabelMethod):
         past = max(self.config.labels.past(self.network.past), 2 if wide else 0, neighbor)
         needs = ClipNeeds.of(past, labels=False)
         return ClipNeeds(needs.offsets, (*needs.optical_flow, (past, past - 2)), labels=False) if wide else needs
-
-    def share_features(self, folder: Path) -> None:
-        """See Method."""
-        if self.whole_frames is not None:
-            self.whole_frames.folder = folder
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
         """Prepare like every self-training method, and copy the BatchNorm statistics to the frozen labeler."""
@@ -301,7 +301,8 @@ class STCL(PseudoLabelMethod):
         if self.whole_frames is None:
             return {}
         p = self.config
-        crops, labels, patches = self.whole_frames.sample(target.uncropped, (target.now.shape[2], target.now.shape[3]))
+        frames = Uncropped.of(target.uncropped, target.now.shape[2:])
+        crops, labels, patches = self.whole_frames.sample(frames, self.whole_frames.encoded(target))
         output = self.network.frame.decode(crops | {1: self.strong(crops[1][:, None])[:, 0]})
         _, on_patches, quarters = batch_loss(self.network.frame, patches)
         assert output.aux is not None

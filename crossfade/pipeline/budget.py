@@ -1,15 +1,40 @@
-"""Warns if a GPU gets a project that was planned for a laptop."""
+"""Chooses the budget that suits a device, and warns if a GPU gets a project that was planned for a laptop."""
 
 import logging
 from pathlib import Path
+from typing import TYPE_CHECKING
 
+from crossfade.core.progress import readable
 from crossfade.core.yaml_files import FILE
 from crossfade.pipeline.workspace import Workspace
 
+if TYPE_CHECKING:
+    import torch
+
 FOR_LAPTOPS = "dinov2_tuned"
-"""The preset of the network that `crossfade init` plans without `--budget gpu`."""
+"""The preset of the network that `crossfade init` plans with `--budget laptop`."""
+GPU_BYTES_IN_16_BITS, GPU_BYTES_IN_FLOAT32 = 14 * 10**9, 22 * 10**9
+"""The free memory for the budget `gpu`: an estimate of its weights, one step, and the frames that stay there."""
 
 _log = logging.getLogger(__name__)
+
+
+def fitting_budget(device: "torch.device") -> str:
+    """Return "gpu" for a CUDA GPU with enough free memory, and otherwise "laptop"."""
+    import torch  # imported here because a flow, which only warns, does not need it
+
+    from crossfade.models.frozen.precision import Precision
+
+    if device.type != "cuda":
+        return "laptop"
+    torch.cuda.empty_cache()  # or what an earlier call in this process has freed would count as used
+    free, _ = torch.cuda.mem_get_info(device)
+    needed = GPU_BYTES_IN_FLOAT32 if Precision.fastest(device) == Precision() else GPU_BYTES_IN_16_BITS
+    if free >= needed:
+        return "gpu"
+    said = "the GPU has %s free, which suits --budget laptop; --budget gpu needs about %s"
+    _log.warning(said, readable(free), readable(needed))
+    return "laptop"
 
 
 def warn_of_laptop_budget(root: Path) -> None:

@@ -7,6 +7,8 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, final
 
+import torch
+
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_json, sha256, write_json
 from crossfade.core.spacing import spread_evenly
@@ -97,10 +99,9 @@ class Labeling:
         labeled = [] if self.few_labels is None else labeled_places(self.few_labels)
         return frames_to_label(self.config, self.pair.target), labeled
 
-    @property
-    def stored(self) -> StoredPredictions:
-        """The candidates' probabilities."""
-        return StoredPredictions(self.candidates / PREDICTIONS, self.pair.target)
+    def stored(self, device: torch.device | str = "cpu") -> StoredPredictions:
+        """Return the candidates' probabilities, which are read onto a device."""
+        return StoredPredictions(self.candidates / PREDICTIONS, self.pair.target, device)
 
     def disputes(self) -> Disputes:
         """Read the regions about which the candidates differ."""
@@ -191,7 +192,7 @@ def _predict(labeling: Labeling, vote: VoteConfig, folders: dict[str, Path], run
     coarse, (chosen, labeled) = students[SOURCE_MODEL].coarse(pair.target), labeling.frames
     zoomed = [*spread_evenly(chosen, vote.scored_frames), *spread_evenly(labeled, vote.scored_frames)]
     predictor = Predictor(candidates, labeler.teacher, pair.target, coarse.size)
-    labeling.stored.write(predictor, labeler.refiner(coarse, chosen), [*chosen, *labeled], zoomed)
+    labeling.stored().write(predictor, labeler.refiner(coarse, chosen), [*chosen, *labeled], zoomed)
 
 
 def _judge_regions(labeling: Labeling, runtime: Runtime) -> None:
@@ -206,7 +207,8 @@ def find_disputes(labeling: Labeling, runtime: Runtime, answers: Sequence[Labele
     count = vars(labeling.config).get("source_frames", EXAMPLE_FRAMES)  # the teacher has cached their features
     assert pair.source is not None
     assert labeling.vote is not None
-    judge = RegionJudge(pair.target, chosen, labeling.stored.read, labeling.vote.candidates, embed)
+    stored = labeling.stored(labeler.context.device)
+    judge = RegionJudge(pair.target, chosen, stored.read, labeling.vote.candidates, embed)
     return judge.disputes(pair.source, count, answers)
 
 

@@ -69,7 +69,7 @@ def label(
 def _label_by_vote(labeling: Labeling, config: VoteConfig, labeler: Labeler, folder: Path) -> dict[str, Any]:
     """Write the labels, and their summary with the result of the vote."""
     target, (chosen, labeled) = labeling.pair.target, labeling.frames
-    stored, disputes = labeling.stored, labeling.disputes()
+    stored, disputes = labeling.stored(labeler.context.device), labeling.disputes()
     vote = Vote.of(config, stored.read, chosen, disputes, labeling.pair.class_pixels, target.size, labeling.few_labels)
     places = [*{video.frames[k].image: (video, k) for video, k in (*chosen, *labeled)}.values()]
 

@@ -1,6 +1,8 @@
 """The network of a foundation teacher: a frozen encoder with cached features, and a head for the user's classes."""
 
+from collections import deque
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from functools import cache
 from typing import final
 
 import numpy as np
@@ -29,6 +31,8 @@ ANY_SIZE = "dinov2"
 """The name that lets the teacher choose: DINOv2-base with an extra source, and otherwise DINOv2-small."""
 DROPOUT = 0.25
 """Share of the channels of the features that dropout removes while the head is trained."""
+GPU_BATCH = 4
+"""The frames that a GPU encodes at once."""
 MIN_USED_SHARE = 0.25
 """Of a labeled frame with a smaller share of patches in the training, only these are cached."""
 
@@ -89,6 +93,14 @@ class EncodedNetwork:
         """Yield the maps (C, h, w) that a thread-safe function gives for some frames, with a progress bar."""
         return self.map(lambda place: self.on_grid(function(self.image(domain, place)), domain), places, title)
 
+    def encode(self, domain: Domain, places: Sequence[Place], name: str) -> None:
+        """Cache the features of some frames of the domain `name`, in batches."""
+
+        def encode(batch: range) -> Tensor:
+            return self.features.together([self.image(domain, places[k]) for k in batch], keep=True)[0]
+
+        deque(self.map(encode, self._batches(len(places)), f"features of the {name}"), 0)
+
     def patches(self, domain: Domain, places: Sequence[Place], name: str) -> Patches:
         """Collect the patches of some frames of a domain, with their labels where there are any."""
         _, rows, columns = self.features.shape(self._fitted(domain).size)
@@ -100,10 +112,21 @@ class EncodedNetwork:
             chosen.append(Patches.of_frame(positions, labels, most))
         whole = self.caches_whole(domain, places)
 
-        def patches_of(k: int) -> Tensor:
-            return self._features_at(domain, places[k], chosen[k].features.flatten(), whole)
+        def patches_of(batch: range) -> Tensor:
+            images = [self.image(domain, places[k]) for k in batch]
+            encoded = cache(lambda: self.features.together(images, keep=whole))
 
-        features = torch.cat([*self.map(patches_of, range(len(places)), f"features of the {name}")])
+            def features_at(n: int, positions: Tensor) -> Tensor:
+                def compute() -> Tensor:
+                    return self.on_grid(encoded()[n], domain).flatten(1).T[positions]
+
+                return (
+                    compute() if whole else self.features.derived(f"patches {positions.tolist()}", images[n], compute)
+                )
+
+            return torch.cat([features_at(n, chosen[k].features.flatten()) for n, k in enumerate(batch)])
+
+        features = torch.cat([*self.map(patches_of, self._batches(len(places)), f"features of the {name}")])
         return Patches(features, torch.cat([each.labels for each in chosen]))
 
     def caches_whole(self, domain: Domain, places: Sequence[Place]) -> bool:
@@ -135,16 +158,10 @@ class EncodedNetwork:
             self.network.frame = MergedClasses(inner, merging).eval()
             self.config = self.config.model_copy(update={"merging": merging})
 
-    def _features_at(self, domain: Domain, place: Place, positions: Tensor, cache_whole: bool) -> Tensor:
-        """Return the features (N, C) of a frame's patches at some positions (N,), which count row by row."""
-        if cache_whole:
-            return self.embed(domain, place).flatten(1).T[positions]
-        image = self.image(domain, place)
-        return self.features.derived(
-            f"patches {positions.tolist()}",
-            image,
-            lambda: self.on_grid(self.features.once(image), domain).flatten(1).T[positions],
-        )
+    def _batches(self, count: int) -> list[range]:
+        """Divide some frames into batches. A CPU is fastest with one frame for each core."""
+        size = 1 if self.device.type == "cpu" else GPU_BATCH
+        return [range(first, min(first + size, count)) for first in range(0, count, size)]
 
     def map(self, function: Callable[[Item], Tensor], items: Sequence[Item], title: str) -> Iterator[Tensor]:
         """Yield a thread-safe function of some items, with a progress bar."""

@@ -96,6 +96,7 @@ class Fitting:
             self.phrases = reader.phrases
         labeled = self._labeled()
         patches = [network.patches(domain, places, name) for name, domain, places in labeled]
+        network.encode(self.data.target, self.data.frames, "target")
         self.outlines = self._useful(self._tested_outlines(finder, labeled))
         self.outlines.find(self.data.target, self.data.frames, "target")
         if config.names is not None and (self.sources.extra is None or self.plan.named):
@@ -271,8 +272,7 @@ class Fitting:
                 return F.adaptive_avg_pool2d(model.predict(target, place).cpu(), (logits.shape[1], logits.shape[2]))
             return logits.softmax(0) if self.plan.taught else torch.zeros_like(logits)
 
-        encoded = network.each(network.features.of, target, self.data.frames, "features of the target")
-        return torch.stack([predict(*frame) for frame in zip(self.data.frames, encoded, strict=True)])
+        return torch.stack([predict(place, network.embed(target, place)) for place in self.data.frames])
 
     def _mask(self, classes: frozenset[int]) -> Tensor:
         return torch.tensor([k in classes for k in range(len(self.phrases))])

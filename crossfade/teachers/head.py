@@ -88,7 +88,9 @@ def self_train(
     """
     optimizer = _optimizer(model)
     steps = config.target_steps
-    labeled = {name: Patches.joined(parts) for name, parts in known.items() if parts}
+    device = next(model.parameters()).device
+    target = target.to(device)
+    labeled = {name: Patches.joined(parts).to(device) for name, parts in known.items() if parts}
     weights = {name: patches.weights(CLASS_BALANCE) for name, patches in labeled.items()}
     for step in range(steps):
         if step % -(-steps // LABELING_ROUNDS) == 0:
@@ -124,7 +126,7 @@ def _pseudo_label(model: FrameModel, target: Patches) -> Patches:
     model.eval()
     parts = [decode(model, part, 1).logits[0].softmax(0).max(0) for part in target.features.split(2048)]
     confidence, labels = (torch.cat(maps).cpu().view(-1, 2, 2) for maps in zip(*parts, strict=True))
-    return Patches(target.features, confident(confidence, labels))
+    return Patches(target.features, confident(confidence, labels).to(target.features.device))
 
 
 def _optimizer(model: FrameModel) -> torch.optim.Optimizer:

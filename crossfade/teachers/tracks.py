@@ -28,22 +28,22 @@ class Track(NamedTuple):
     trust: Tensor
 
 
-def tracks(domain: Domain, video: Video, start: int, stop: int) -> Iterator[Track]:
+def tracks(domain: Domain, video: Video, start: int, stop: int, device: torch.device | str = "cpu") -> Iterator[Track]:
     """Yield the frames from the neighbor of `start` to `stop`, which may be earlier, while optical flow lasts."""
     archive = None if start == stop else domain.archive(video)
     if archive is None:
         return
 
     def colors(k: int) -> Tensor:
-        return torch.tensor(domain.image(video, k)).movedim(2, 0)[None].float()
+        return torch.tensor(domain.image(video, k), device=device).movedim(2, 0)[None].float()
 
     step, origin = 1 if stop > start else -1, colors(start)
-    flow, valid = torch.zeros(1, 2, *domain.size), torch.ones(1, 1, *domain.size)
+    flow, valid = torch.zeros(1, 2, *domain.size, device=device), torch.ones(1, 1, *domain.size, device=device)
     with archive:
         for k in range(start + step, stop + step, step):
             if (k, k - step) not in archive.pairs:
                 return
-            own, frame = archive.read_tensors(k, k - step, domain.size), colors(k)
+            own, frame = archive.read_tensors(k, k - step, domain.size).to(device), colors(k)
             before, inside = warp(torch.cat([flow, valid], 1), own.flow)
             flow, valid = own.flow + before[:, :2], before[:, 2:] * (own.valid & inside)
             change = (frame - warp(origin, flow)[0])[0].abs().amax(0) / frame.std((2, 3)).mean().clamp(min=1)

@@ -61,8 +61,8 @@ class Runtime:
 
     Attributes:
         device: "cpu", "cuda", "mps", …; None: a GPU if there is one.
-        workers: the number of data loader processes per domain. With 0, threads read ahead for a GPU.
-        compile: whether the per-frame network is compiled with torch.compile.
+        workers: the threads that decode each domain's frames ahead; 0: none on a CPU, and one per core for a GPU.
+        compile: whether the steps run through torch.compile; None: those of a long `mean_teacher` on CUDA do.
         monitor: receives the pseudo-labels of every step; its metrics are logged with the losses.
         checkpoint_every: steps between checkpoints. Cheap ones are written more often; costly ones less often, unless
             this is below its default (see `save_points`).
@@ -74,7 +74,7 @@ class Runtime:
 
     device: str | None = None
     workers: int = 0
-    compile: bool = False
+    compile: bool | None = None
     monitor: PseudoLabelMonitor = field(default_factory=PseudoLabelMonitor)
     checkpoint_every: int = INTERVAL_STEPS
     log_every: int = 10

@@ -51,7 +51,7 @@ class PseudoLabelMonitor:
             return
         placement = Placement(*(part.cpu()[known] for part in record.placement))
         if windows is not None:
-            windows = Windows(windows.top[known], windows.left[known], windows.size)
+            windows = Windows([windows.top[k] for k in known], [windows.left[k] for k in known], windows.size)
         truth = self._load_ground_truth(self.domain, [record.names[k] for k in known], placement, windows)
         labels, confidence = record.labels[known].cpu(), record.confidence[known].detach().float().cpu()
         counted = torch.where(labels == IGNORE, IGNORE, truth)

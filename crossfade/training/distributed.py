@@ -18,11 +18,10 @@ if TYPE_CHECKING:
 
 
 def make_accelerator(device_name: str | None = None) -> "Accelerator":
-    """Return the `Accelerator` of this process; every call gives the same device and process group.
+    """Return the `Accelerator` of this process on a device; every call gives the same process group.
 
     Raises:
-        UserError: torch does not find the device, an earlier training in this process ran on another one, or RANK,
-            LOCAL_RANK or WORLD_SIZE is not a number.
+        UserError: torch does not find the device, or RANK, LOCAL_RANK or WORLD_SIZE is not a number.
     """
     for name in ("RANK", "LOCAL_RANK", "WORLD_SIZE"):
         if not os.environ.get(name, "0").isdecimal():
@@ -31,16 +30,13 @@ def make_accelerator(device_name: str | None = None) -> "Accelerator":
                 "several processes with accelerate launch"
             )
     from accelerate import Accelerator  # imported here because it takes a second, which other stages do not need
-    from accelerate.state import PartialState
+    from accelerate.state import AcceleratorState, PartialState
 
     device = choose_device(device_name)
     if device.type == "cuda" and device.index is not None:
         torch.cuda.set_device(device)
-    if PartialState._shared_state and PartialState().device.type != device.type:
-        raise UserError(
-            f"a training on {PartialState().device} has already run in this process, and this one is to run on "
-            f"{device}: start it in a new process"
-        )
+    if PartialState._shared_state and PartialState().num_processes == 1 and PartialState().device.type != device.type:
+        AcceleratorState._reset_state(reset_partial_state=True)  # accelerate keeps one device for each process
     return Accelerator(cpu=device.type == "cpu", mixed_precision="no")
 
 

@@ -51,12 +51,12 @@ class SavePoints:
         if self.request and error is None:
             self._exit_as_signaled()
 
-    def save_if_due(self, done: int, last: bool, save: Callable[[int], None]) -> None:
-        """Call `save(done)` in all processes if a checkpoint is due in any; called after every step."""
+    def save_if_due(self, done: int, last: bool, save: Callable[[int], None], is_idle: bool = True) -> None:
+        """Call `save(done)` in all processes if a checkpoint is due in any; a timed one waits until it `is_idle`."""
         start = time.monotonic()
         elapsed, counted = start - self.saved, done % self.every == 0
         affordable = elapsed >= self.cost / MAX_TIME_SHARE
-        request, late = self.request, int(affordable and (counted or elapsed > INTERVAL_SECONDS))
+        request, late = self.request, int(affordable and (counted or (is_idle and elapsed > INTERVAL_SECONDS)))
         if self.accelerator.num_processes > 1:
             own = torch.tensor([[request, late]], device=self.accelerator.device)
             request, late = self.accelerator.gather(own).amax(0).tolist()

@@ -27,6 +27,7 @@ from crossfade.data.transforms.crop import Windows
 from crossfade.methods.base import Method, Schedule, StepOutput
 from crossfade.models.frozen.precision import FastestProducts, Precision
 from crossfade.training.checkpoint import Checkpoints, open_checkpoints, training_inputs
+from crossfade.training.compiling import compile_if_worthwhile
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.determinism import check_deterministic
 from crossfade.training.distributed import average_over_processes, make_accelerator
@@ -175,13 +176,12 @@ class _Training:
             None if data is None else DomainBatches(data, self.config, seed, k, self.accelerator, self.runtime.workers)
             for k, data in enumerate((source, target))
         )
-        if self.runtime.compile:
-            method.network.frame.compile()
         self.formats = _formats(self.config, method, self.accelerator.device)
         self.scaler = torch.GradScaler(self.accelerator.device.type, enabled=self.formats.fp16)
         unfrozen = self.config.optimizer.model_copy(update={"frozen_stride": 0})  # not every network has stages
         self.optimizer = build_optimizer(method.network, self.config.optimizer if method.trains else unfrozen)
         self.frozen = FrozenWeights(method.network)  # after the optimizer, which freezes stages
+        self._weights = [*method.network.parameters()]
         self._first_loss: torch.Tensor | None = None
 
     def run(self) -> int:
@@ -190,6 +190,7 @@ class _Training:
             source, target = (side and next(side.cropped(0))[0] for side in (self.source, self.target))
             with self._autocast():
                 check_deterministic(self.method, self.total, source, target)
+        compile_if_worthwhile(self.method, self.config, self.accelerator.device, self.runtime.compile)
         first = self._resume()
         if first == 0:
             self._run_once(self.method.prepare, number=1)
@@ -204,14 +205,16 @@ class _Training:
                     break
                 update = self._update(step, sources, targets)
                 self._report(step + 1, update, progress)
-                points.save_if_due(step + 1, step + 1 == self.total or self.method.finished, self._save)
+                # A GPU's queue is empty after a logged step anyway, so a checkpoint then costs least.
+                is_idle = self.accelerator.device.type == "cpu" or (step + 1) % self.runtime.log_every == 0
+                points.save_if_due(step + 1, step + 1 == self.total or self.method.finished, self._save, is_idle)
                 if points.stopping:
                     break
         self._run_once(self.method.finish, number=2)
         return first
 
     def close(self) -> None:
-        """End the processes or threads that read batches."""
+        """End the threads that read batches."""
         for side in filter(None, (self.source, self.target)):
             side.close()
 
@@ -270,7 +273,7 @@ class _Training:
         average_over_processes(self.method.network, self.accelerator)
         self.scaler.unscale_(self.optimizer)  # after the mean, so that all processes skip a step that overflows
         if self.config.optimizer.clip_norm:
-            torch.nn.utils.clip_grad_norm_(self.method.network.parameters(), self.config.optimizer.clip_norm)
+            torch.nn.utils.clip_grad_norm_(self._weights, self.config.optimizer.clip_norm)
         self.scaler.step(self.optimizer)
         self.scaler.update()
         self.method.after_step(step)
@@ -318,4 +321,8 @@ class _Training:
         """Seed torch's global generators from the seed and the forward pass's index across all processes."""
         number = number if shared else number * self.accelerator.num_processes + self.rank
         digest = hashlib.sha256(f"{self.seed} {number} 0".encode()).digest()
-        torch.manual_seed(int.from_bytes(digest[:7], "big"))
+        seed, device = int.from_bytes(digest[:7], "big"), self.accelerator.device
+        # torch.manual_seed would also note a stack trace for each kind of device that is absent, for a millisecond.
+        torch.default_generator.manual_seed(seed)
+        if device.type != "cpu":
+            torch.get_device_module(device).manual_seed(seed)

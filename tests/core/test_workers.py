@@ -48,5 +48,4 @@ def test_workers_and_their_helpers_end_when_the_parent_is_killed(tmp_path, metho
 def test_the_library_starts_no_other_pool():
     texts = {file.name: file.read_text() for file in Path(crossfade.__file__).parent.rglob("*.py")}
     starting = {name for name, text in texts.items() if re.search(r"(ProcessPoolExecutor|Pool|DataLoader)\(", text)}
-    assert starting == {"workers.py", "sampler.py"}
-    assert "    end_with_parent()\n" in texts["sampler.py"]
+    assert starting == {"workers.py"}

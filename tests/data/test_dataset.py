@@ -2,6 +2,7 @@
 
 import gc
 import tracemalloc
+from contextlib import closing
 from dataclasses import replace
 from itertools import islice
 from pathlib import Path
@@ -13,9 +14,11 @@ import torch
 
 from crossfade.core.errors import UserError
 from crossfade.data import dataset as dataset_module
+from crossfade.data.batches import BatchReader
+from crossfade.data.clip import joined
 from crossfade.data.dataset import ClipDataset, fitted_size, frames_in_order
 from crossfade.data.manifest import Frame, Reading, Video
-from crossfade.data.sampler import StepSampler, batches, collate
+from crossfade.data.sampler import StepSampler, collate
 
 pytestmark = pytest.mark.slow
 
@@ -24,7 +27,8 @@ PAIR = {"offsets": (-1, 0), "optical_flow": ((1, 0),)}
 
 def shuffled(dataset, batch, seed, workers=0, **order):
     """Batches in the order of a `StepSampler`."""
-    return batches(dataset, StepSampler(len(dataset), batch, seed, **order), workers)
+    with closing(BatchReader(dataset, torch.device("cpu"), workers)) as reader:
+        yield from map(joined, reader.batches(StepSampler(len(dataset), batch, seed, **order)))
 
 
 def test_clip_contains_frames_labels_and_optical_flow(domain):
@@ -132,7 +136,7 @@ def test_batches_do_not_depend_on_workers_or_first_step(domain):
 
 
 @pytest.mark.parametrize("workers", [0, 1])
-def test_errors_of_worker_processes_keep_their_message(domain, workers):
+def test_errors_of_reading_threads_keep_their_message(domain, workers):
     dataset = ClipDataset(domain, **PAIR)
     image = domain.manifest.root / domain.videos[0].frames[0].image
     image.write_bytes(image.read_bytes()[:100])
@@ -143,7 +147,7 @@ def test_errors_of_worker_processes_keep_their_message(domain, workers):
 
 def test_memory_does_not_grow_with_epochs(domain, monkeypatch):
     """Reading a data set that is too large to be kept in memory."""
-    monkeypatch.setattr(dataset_module, "CACHE_BYTES", 0)
+    monkeypatch.setattr("crossfade.data.store.HOST_BYTES", 0)
     videos = tuple(replace(v, name=v.name) for v in domain.manifest.videos) * 20
     large = replace(domain, manifest=replace(domain.manifest, videos=videos))
     dataset = ClipDataset(large, **PAIR, labels=True)

@@ -64,29 +64,17 @@ def test_the_stand_in_refuses_counts_and_casts(result, name):
     assert expected in found["error"] if "error" in found else expected == found["outcome"], found
 
 
-def batch_tensors(pair, case):
-    """Count the tensors in the batches of a step: frames, labels, and each optical flow with its validity mask."""
-    method, domains = on_second_device.toy_method(pair, *case[:2])
-    sides = ((method.source_needs, domains.source), (method.target_needs, domains.target))
-    return sum(1 + (needs.labels or domain.taught) + 2 * len(needs.optical_flow) for needs, domain in sides if needs)
-
-
-def test_a_step_waits_at_most_once_and_uploads_only_its_batch(result, pair):
+def test_a_step_uploads_nothing_once_its_frames_are_held_and_only_the_bank_of_rare_classes_waits(result):
     trained = {name: found for name, found in result("methods").items() if found["losses"]}
-    print(f"\n{'method':40} waits  uploads  tensors in the batch")
+    print(f"\n{'method':40} waits  uploads")
     for name, found in trained.items():
         waits, uploads = (sum(found[kind].values()) for kind in ("wait", "upload"))
-        batch = batch_tensors(pair, CASES[name])
-        print(f"{name:40} {waits:5g}  {uploads:7g}  {batch:20}")
+        print(f"{name:40} {waits:5g}  {uploads:7g}")
         if name == "temporal_only":  # it looks every frame up in a cache on the host
-            frames = 2 * 3
-            assert (waits, uploads) == (frames, batch + 3), (found["wait"], found["upload"])
+            assert (waits, uploads) == (2 * 3, 3), (found["wait"], found["upload"])
             continue
-        if name == "mean_teacher, renewing":  # for each of two samples: a frame of each domain, and three zoomed crops
-            batch = 2 * (batch + 3 * 2)
-        keeps_rare_classes = CASES[name][1].name in ("stcl", "quadmix")
-        assert waits <= keeps_rare_classes, (name, found["wait"])
-        assert uploads == batch, (name, found["upload"])
+        assert waits <= (CASES[name][1].name in ("stcl", "quadmix")), (name, found["wait"])
+        assert not uploads, (name, found["upload"])
     assert trained.keys() == CASES.keys() - {"adabn"}
 
 

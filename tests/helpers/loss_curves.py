@@ -11,6 +11,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import torch
+from helpers.toy_frames import with_uncropped
 from helpers.toy_network import TOY, ToyFrame, decide, toy_clip
 from helpers.versioned_results import stored
 
@@ -51,18 +52,10 @@ def params_of(experiment: str) -> Params:
     return check_params(dump(raw, sort_keys=False))
 
 
-def trained_recipes(params: Params) -> dict[str, str]:
-    """The recipes that have a loss and can train a toy network, by the names of their curves.
-
-    The experiments for a GPU call their recipe `detail_stcl` too; its curve has the name of its preset.
-    """
+def trained_recipes(params: Params) -> list[str]:
+    """The recipes that have a loss and can train a toy network."""
     others = ("adabn", "temporal_only", "frozen_head", "memory")
-    methods = {name: params.recipe(name).method for name in params.recipe_names}
-    return {
-        "base_detail_stcl" if name == "detail_stcl" and not each.whole_frames else name: name
-        for name, each in methods.items()
-        if each.name not in others
-    }
+    return [name for name in params.recipe_names if params.recipe(name).method.name not in others]
 
 
 def setting(params: Params, recipe: str) -> tuple:
@@ -126,8 +119,8 @@ def train(
             None if needs is None else toy_clip(needs, min(2, batch), size, seed=step) for needs in (source, target)
         ]
         if has_whole_frames:
-            whole = tuple(toy_clip(target, 1, (64, 96), seed=step + k) for k in range(min(2, batch)))
-            sides[1] = replace(sides[1], uncropped=whole)
+            named = replace(sides[1], names=tuple(f"{step} {k}" for k in range(min(2, batch))))
+            sides[1] = with_uncropped(named, toy_clip(target, min(2, batch), (64, 96), seed=step))
         terms = method.step(step, STEPS + 1, *sides).terms
         loss = torch.stack(list(terms.values())).sum()
         loss.backward()
@@ -151,7 +144,7 @@ def main() -> None:
     curves = {}
     for experiment in EXPERIMENTS:
         params = params_of(experiment)
-        curves[experiment] = {name: train(*setting(params, each))[0] for name, each in trained_recipes(params).items()}
+        curves[experiment] = {name: train(*setting(params, name))[0] for name in trained_recipes(params)}
     changes = sorted(_changes(before, curves), reverse=True)
     if changes and changes[0][0] > TOLERANCE and f"TRAINING {TRAINING}" in stored():
         sys.exit(f"{changes[0][1]} has other losses: raise TRAINING in crossfade/core/versions.py first")

@@ -26,7 +26,7 @@ import crossfade as cf
 import crossfade.core.threads
 from crossfade.core.device import deterministic_algorithms
 from crossfade.core.errors import UserError
-from crossfade.data.dataset import ClipDataset
+from crossfade.data.dataset import Domain
 from crossfade.inference.export import export
 from crossfade.inference.stream import Segmenter, segment
 from crossfade.media.optical_flow.config import OpticalFlowConfig
@@ -48,10 +48,10 @@ from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains, with_pseudo_labels
 from crossfade.training.trainer import Trainer
 
-STEPS = 5
-COUNTED = 2, 4
-"""The first counted step and the one after the last. There are two because some recipes alternate between two kinds
-of step, and the last step is left out because it logs the losses."""
+STEPS = 6
+COUNTED = 3, 5
+"""The first counted step, by which every frame has been drawn, and the one after the last. There are two because some
+recipes alternate between two kinds of step, and the last step is left out because it logs the losses."""
 SIZE = [64, 128]
 """The smallest frames that the light network of DAVSS takes."""
 
@@ -62,9 +62,9 @@ def recipes():
     cases = {name: (temporal.get(name, "none"), method_config({"name": name}), {}) for name in METHODS}
     del cases["frozen_head"], cases["memory"]  # which need a transformer, and run in `from_classes`
     cases["temporal_only"] = "residual", cases["temporal_only"][1], {}
-    for experiment, module in (("footage", "none"), ("viper_cityscapes_dinov2", "fusion")):
-        method = check_params(experiment_text(experiment)).recipes["dinov2_stcl"].method
-        cases[f"dinov2_stcl ({experiment})"] = module, method, {"crop": (32, 64), "balanced_crop": True}
+    method = check_params(experiment_text("footage")).recipes["dinov2_stcl"].method
+    for module in ("none", "fusion"):
+        cases[f"dinov2_stcl ({module})"] = module, method, {"crop": (32, 64), "balanced_crop": True}
     stcl = {
         "labels": {"over_optical_flow": "agreement", "mirror": 1.0},
         "alignment": {"kind": "prototype", "centroid_weights": "entropy"},
@@ -321,15 +321,15 @@ def exported(folder, device, counted):
 def adapt(folder, device, counted):
     """Run `cf.adapt`; return whether the weights changed, and the threads that read the student's clips."""
     write_pan(folder / "drive.mp4", 36)
-    threads, read = set(), ClipDataset.__getitem__
+    threads, read = set(), Domain.image
 
-    def watched(self, index):
+    def watched(self, video, k):
         threads.add(threading.current_thread().name)
-        return read(self, index)
+        return read(self, video, k)
 
     with pytest.MonkeyPatch.context() as patch, counted() as seen:
         make_small(patch)
-        patch.setattr(ClipDataset, "__getitem__", watched)
+        patch.setattr(Domain, "image", watched)
         module = nn.Sequential(nn.Conv2d(3, 8, 3, padding=1), nn.BatchNorm2d(8), nn.ReLU(), nn.Conv2d(8, 3, 1))
         adapted = cf.adapt(
             module, folder / "drive.mp4", out=folder / "adapted", classes=["road", "car", "sky"], size=(48, 64),

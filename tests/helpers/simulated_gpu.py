@@ -76,6 +76,7 @@ def _device_module() -> SimpleNamespace:
         _is_in_bad_fork=lambda: False,
         device_count=lambda: 1,
         current_device=lambda: 0,
+        manual_seed=lambda seed: None,
         manual_seed_all=lambda seed: None,
         get_rng_state=lambda device: torch.get_rng_state(),
         set_rng_state=lambda state, device: torch.set_rng_state(state),

@@ -1,20 +1,19 @@
-"""The method `mean_teacher`, with its crops, its colors and its optimizer."""
+"""The method `mean_teacher`, with its phases and its optimizer."""
 
 from dataclasses import replace
 
 import pytest
 import torch
+from helpers.toy_frames import with_uncropped
 from helpers.toy_video import CLASSES, video_on_disk
 
 from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip
 from crossfade.data.label_space import IGNORE
-from crossfade.data.transforms.geometric import GeometricConfig
-from crossfade.data.transforms.target_style import recolored
-from crossfade.data.transforms.zoomed_crop import zoomed_crops
 from crossfade.methods import build_method
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.base import FrameOutput
+from crossfade.models.frozen.precision import ReducedEncoder
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.config.presets import preset
 from crossfade.training.config import Runtime, TrainingConfig
@@ -32,10 +31,10 @@ def built(**options):
     return build_method("mean_teacher", build_video_network(VideoNetworkConfig(frame=frame), 4), CLASSES, **options)
 
 
-def clip(label=0, frames=None):
-    frames = torch.rand(1, 1, 3, 32, 32) if frames is None else frames
-    whole = Clip(frames, torch.full_like(frames[:, :, 0], label).long(), {}, ("a",))
-    return replace(whole, uncropped=(whole,))
+def clip(label=0, columns=()):
+    labels = torch.full((1, 1, 32, 32), label)
+    labels[..., columns] = 1
+    return with_uncropped(Clip(torch.rand(1, 1, 3, 32, 32), labels, {}, ("a",)))
 
 
 def learned(method, monkeypatch, stored, sureness, step=5):
@@ -93,19 +92,24 @@ def test_the_last_steps_fit_the_head_to_whole_frames_behind_the_averaged_encoder
     assert coarse.classifier.bias.grad.argmin() == 1
     sum(terms.values()).backward()
     assert weights.grad is None
-    assert method.step(7, 10, clip(), clip(IGNORE)).terms.keys() == {"crops", "crops_aux", "crops_dice"}
+    unlabeled = method.step(7, 10, clip(), clip(IGNORE)).terms
+    assert {name for name, term in unlabeled.items() if term} == {"crops", "crops_aux", "crops_dice"}
 
 
-def test_the_features_of_an_encoder_that_has_learned_stay_out_of_a_shared_folder(tmp_path, monkeypatch):
+@pytest.mark.parametrize(("room", "passes"), [(2**20, 1), (0, 3)])
+def test_a_whole_frame_is_encoded_once_if_there_is_room_and_no_file_is_written(tmp_path, monkeypatch, room, passes):
     monkeypatch.setenv("CROSSFADE_FEATURES", str(tmp_path))
-    assert "patches" in built(teacher=TEACHER, whole_frames=0.4).step(6, 10, clip(), clip(1)).terms
-    assert [*tmp_path.iterdir()] == []
+    monkeypatch.setattr("crossfade.data.store.HOST_BYTES", room)
+    method, target, encode, calls = built(teacher=TEACHER, whole_frames=0.4), clip(1), ReducedEncoder.__call__, []
+    monkeypatch.setattr(ReducedEncoder, "__call__", lambda *given: calls.append(1) or encode(*given))
+    for step in (6, 7, 8):
+        method.step(step, 10, clip(), target)
+    assert (len(calls), [*tmp_path.iterdir()]) == (passes, [])
 
 
 def dice_of(monkeypatch, margins, columns):
     """The Dice term for a line in some columns, if class 1 leads class 0 by a margin in each pair of columns."""
-    method, frames = built(geometric={"flip": 0.0, "scale": [1.0, 1.0]}), clip()
-    frames.labels[..., columns] = 1
+    method, frames = built(geometric={"flip": 0.0, "scale": [1.0, 1.0]}), clip(columns=columns)
     logits = torch.tensor([0.0, 0.0, -99.0, -99.0]).view(1, 4, 1, 1).repeat(1, 1, 16, 16)
     logits[:, 1] = torch.tensor([margins.get(k, -1.0) for k in range(16)])
     monkeypatch.setattr(method.network.frame, "forward", lambda _: FrameOutput(logits, {}, logits))
@@ -138,6 +142,7 @@ def test_the_control_never_sees_the_target():
 def test_a_new_head_learns_alone(learns):
     method = built(new_head=not learns)
     sum(method.step(9, 10, clip(), None).terms.values()).backward()
+    method.finish(None, None)
     weights = method.network.frame.coarse.encoder.blocks[0].attn.qkv.weight
     assert (weights.requires_grad, weights.grad is not None) == (True, learns)
 
@@ -157,37 +162,15 @@ def test_a_training_that_diverges_stops_and_its_last_checkpoint_resumes_exactly(
     domains = Domains(domain, replace(domain, taught=True), (9, 9, 1, 0))
     whole, diverging, resumed = (built(teacher=TEACHER, anchor=0.1, recolor=0.5, whole_frames=share) for _ in range(3))
     trainer.fit(whole, domains)
-    step, broken = diverging.step, clip(frames=torch.full((1, 1, 3, 32, 32), torch.nan)).uncropped * TRAINING.batch
-    diverging.step = lambda k, total, source, target, draw: step(
-        k, total, source if k < 3 else replace(source, uncropped=broken), target
-    )
+    step = diverging.step
+
+    def broken(k, *given, draw):
+        output = step(k, *given)
+        output.terms["crops"] *= 1 if k < 3 else torch.nan
+        return output
+
+    diverging.step = broken
     with pytest.raises(UserError, match="not finite at step 4"):
         trainer.fit(diverging, domains, 0, tmp_path / "checkpoints")
     assert trainer.fit(resumed, domains, 0, tmp_path / "checkpoints") == 2
     assert module_hash(resumed.deployed()) == module_hash(whole.deployed()) != module_hash(whole.network)
-
-
-@pytest.mark.parametrize(("scale", "flip", "columns"), [(2.0, 0.0, 16), (0.5, 1.0, 63), (0.3, 0.0, 96)])
-def test_a_crop_that_zooms_out_shows_more_of_its_frame(scale, flip, columns):
-    ids = torch.arange(96).expand(1, 1, 96, 96)
-    whole = Clip(ids[:, :, None].expand(-1, -1, 3, -1, -1).float(), ids, {}, ("a",))
-    crop = zoomed_crops(replace(clip(), uncropped=(whole,)), GeometricConfig(flip=flip, scale=(scale, scale)))
-    row = crop.labels_now[0, 0]
-    assert int(row.max() - row.min()) == pytest.approx(columns, abs=3)
-    assert (row[0] > row[8]) == bool(flip)
-    assert (crop.now[0, 0, 0] - row).abs().median() < 1
-
-
-def test_recoloring_does_not_depend_on_how_much_of_a_frame_is_black():
-    source, target = 0.6 + 0.2 * torch.rand(1, 1, 3, 32, 32), 0.1 + 0.4 * torch.rand(1, 1, 3, 32, 32)
-    source[..., :8] = target[..., :24] = 0
-    found = recolored(clip(frames=source), clip(frames=target), 1.0).uncropped[0].frames
-    assert not found[..., :8].any()
-    torch.testing.assert_close(torch.std_mean(found[..., 8:]), torch.std_mean(target[..., 24:]), atol=1e-3, rtol=0)
-
-
-@pytest.mark.parametrize("gray", [0.0, 1.0])
-def test_a_blank_frame_of_the_target_erases_nothing(gray):
-    source = clip()
-    found = recolored(source, clip(frames=torch.full_like(source.frames, gray)), 1.0)
-    assert torch.equal(found.uncropped[0].frames, source.frames)

@@ -101,20 +101,18 @@ def trained():
 def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
     """The same bits on one machine, and nearly the same on any other; an intended change takes a raised `TRAINING`."""
     params, known = params_of(experiment), json.loads(FILE.read_text("utf-8"))[experiment]
-    recipes = trained_recipes(params)
-    assert known.keys() == recipes.keys(), "recipes have changed: type make golden"
-    for curve, expected in known.items():
-        recipe = recipes[curve]
+    assert known.keys() == {*trained_recipes(params)}, "recipes have changed: type make golden"
+    for recipe, expected in known.items():
         losses, terms = trained(*setting(params, recipe))
         assert losses == pytest.approx(expected, rel=TOLERANCE), recipe
         if experiment == "street_stcl_parts":
             assert terms == PARTS.get(recipe, ALL), recipe
         elif recipe in ON_CAMVID.get(experiment, ()):
             assert terms == ON_CAMVID[experiment][recipe], recipe
-        elif experiment not in ("street_field", "street_dinov2") and known.keys() != STREET.keys():
+        elif experiment != "street_field" and not experiment.endswith("_dinov2") and known.keys() != STREET.keys():
             config = params.recipe(recipe).method
             beside = {"source", "source_aux"} if config.name == "self_training" and config.source_weight > 0 else set()
-            expected_terms = (TERMS | (PANEL if experiment == "panel" else {}))[curve]
+            expected_terms = (TERMS | (PANEL if experiment == "panel" else {}))[recipe]
             if config.name == "self_training" and config.classes == 0:
                 expected_terms = WHOLE
             if getattr(setting(params, recipe)[1], "dice_weight", 0) > 0:

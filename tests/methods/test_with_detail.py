@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 import torch
 import yaml
+from helpers.toy_frames import decoded
 from helpers.toy_towns import TOWNS
 from helpers.toy_video import CLASSES, video_on_disk
 
@@ -14,7 +15,9 @@ from crossfade.core.errors import UserError
 from crossfade.core.migrations.params import PRESETS, upgraded_params
 from crossfade.core.results import checksums
 from crossfade.core.yaml_files import parse
+from crossfade.data.clip import Clip
 from crossfade.data.dataset import ClipDataset
+from crossfade.data.transforms.zoomed_crop import Uncropped
 from crossfade.methods import build_method, method_config
 from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
 from crossfade.methods.components.whole_frames import WholeFrames
@@ -55,8 +58,10 @@ def test_frames_keep_their_shape_and_are_never_smaller_than_the_crop(tmp_path):
 
 def test_a_crop_has_the_features_of_its_place_in_the_whole_frame(tmp_path, monkeypatch):
     monkeypatch.setattr(FrozenViT, "encode", lambda self, image: {16: torch.nn.functional.avg_pool2d(image, 16)})
-    frame = ClipDataset(video_on_disk(tmp_path).at((128, 192)), labels=True)[3]
-    given, labels, patches = WholeFrames(network(shrink=2.0)).sample([frame] * 8, (64, 64))
+    domain, sizes = video_on_disk(tmp_path), ((128, 192), (192, 128))
+    frames = [decoded(ClipDataset(domain.at(size), labels=True)[3]) for size in sizes] * 4
+    whole, batch = WholeFrames(network(shrink=2.0)), Clip(torch.zeros(8), None, {}, ("a", "b") * 4, uncropped=frames)
+    given, labels, patches = whole.sample(Uncropped.of(frames, (64, 64)), whole.encoded(batch))
     assert (given[16] - torch.nn.functional.avg_pool2d(given[1], 32)).abs().max() < 0.03
     assert len(given[1].unique(dim=0)) > 1
     assert (given[1].argmax(1) == labels)[labels < 3].float().mean() > 0.95  # the classes are red, green and blue
@@ -73,13 +78,12 @@ def test_stcl_encodes_a_whole_frame_once_and_resumes_exactly(tmp_path, monkeypat
     )
     for first in (0, 2):
         method = build_method(method_config(RECIPE["method"]), network(), CLASSES)
-        method.share_features(tmp_path / "features")
         domains = with_pseudo_labels(method, Domains(domain, domain, (9, 9, 1, 0)), replace(domain, taught=True), True)
         assert trainer.fit(method, domains, checkpoints=tmp_path / "checkpoints") == first
         hashes.append(module_hash(method.deployed()))
         max((tmp_path / "checkpoints").glob("*.ckpt")).unlink()
     assert hashes[0] == hashes[1] != module_hash(network())
-    assert sizes.count((64, 96)) == 2
+    assert sizes.count((64, 96)) == 2 + 2  # each of two frames, in each training
 
 
 def test_features_of_an_encoder_that_learns_are_not_cached():

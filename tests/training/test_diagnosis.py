@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 import torch
+from helpers.toy_frames import parts_of
 from helpers.toy_network import ToyFrame
 from helpers.toy_video import CLASSES, video_on_disk
 from sklearn.metrics import accuracy_score, jaccard_score
@@ -126,8 +127,8 @@ def test_true_labels_are_cut_mirrored_and_zoomed_as_the_clips_were(tmp_path):
         assert monitor.numbers()["diagnosis/pl_miou"] == 1.0
         monitor.see(PseudoLabelRecord(clip.names, said, torch.ones(said.shape), nowhere(4)))
         assert monitor.numbers()["diagnosis/pl_miou"] < 0.95
-        windows = draw_windows(clip, (20, 24))
-        part = crop(clip, windows)
+        windows = draw_windows([each.frames[-1] for each in parts_of(clip)], (20, 24))
+        part = crop(parts_of(clip), windows)
         placement = draw_placement(part, GeometricConfig(flip=0.5, scale=(0.7, 1.6)))
         seen = transform(part, *placement).labels_now
         said = torch.where(seen == 255, 0, seen)

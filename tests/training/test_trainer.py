@@ -16,7 +16,7 @@ from helpers import toy_training
 from helpers.toy_video import CLASSES, reader, video_on_disk
 
 from crossfade.core.errors import UserError
-from crossfade.data.sampler import StepSampler, _prepare_worker
+from crossfade.data.sampler import StepSampler
 from crossfade.methods import build_method
 from crossfade.methods.base import StepOutput
 from crossfade.training import save_points
@@ -97,20 +97,6 @@ def test_a_request_to_stop_saves_the_running_step(whole, tmp_path, monkeypatch, 
     resumed = torch.load(tmp_path / "out.0", weights_only=True)
     assert resumed["resumed"] == 11
     same(whole["network"], resumed["network"])
-
-
-def test_processes_that_read_ahead_leave_requests_to_stop_to_the_training(monkeypatch):
-    monkeypatch.setattr("cv2.setNumThreads", lambda _: None)  # a forked process would wait for the threads of this one
-    process = os.fork()
-    if not process:
-        try:
-            _prepare_worker(0)
-            for request_ in (signal.SIGINT, signal.SIGTERM):
-                os.kill(os.getpid(), request_)
-            os._exit(7)
-        finally:
-            os._exit(1)
-    assert os.waitstatus_to_exitcode(os.waitpid(process, 0)[1]) == 7
 
 
 def test_checkpoints_are_frequent_where_they_are_cheap(monkeypatch):

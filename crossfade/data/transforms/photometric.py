@@ -17,9 +17,8 @@ from crossfade.core.validation import Section
 from crossfade.data.clip import Clip
 
 CAFFE_MEAN_RGB = (122.67891434, 116.66876762, 104.00698793)
-RGB_TO_YIQ = torch.tensor(
-    [[0.299, 0.587, 0.114], [0.595716, -0.274453, -0.321263], [0.211456, -0.522591, 0.311135]], device="cpu"
-)
+RGB_TO_YIQ = (0.299, 0.587, 0.114, 0.595716, -0.274453, -0.321263, 0.211456, -0.522591, 0.311135)
+YIQ_TO_RGB = tuple(torch.tensor(RGB_TO_YIQ, device="cpu").view(3, 3).inverse().flatten().tolist())
 
 
 class PhotometricConfig(Section):
@@ -78,8 +77,8 @@ def photometric_frames(frames: Tensor, config: PhotometricConfig) -> Tensor:
                 value.repeat_interleave(length, 0) for value in (matrix, offset, gamma, sigma, strength)
             )
         images = _apply_color_jitter(images, matrix, offset, gamma)
-        if config.blur > 0:
-            images = _blur(images, sigma) if images.is_cpu else _blur_without_sync(images, sigma, config.blur_sigma)
+        if config.blur > 0 and may_be_any(sigma > 0):
+            images = _blur(images, sigma, config.blur_sigma)
         if config.noise > 0:
             images = (images + torch.randn(images.shape, device=device) * strength[:, None, None, None]).clamp(0, 1)
     return images.view_as(frames)
@@ -105,9 +104,7 @@ def hue_saturation_matrix(angle: Tensor, saturation: Tensor) -> Tensor:
 
     They replace the hue and saturation of HSV by a linear operation, at a seventieth of the cost.
     """
-    to_yiq, to_rgb = (
-        constant(matrix.flatten().tolist(), angle.device).view(3, 3) for matrix in (RGB_TO_YIQ, RGB_TO_YIQ.inverse())
-    )
+    to_yiq, to_rgb = (constant(matrix, angle.device).view(3, 3) for matrix in (RGB_TO_YIQ, YIQ_TO_RGB))
     cos, sin = saturation * torch.cos(angle), saturation * torch.sin(angle)
     zero, one = torch.zeros_like(cos), torch.ones_like(cos)
     turn = torch.stack([one, zero, zero, zero, cos, -sin, zero, sin, cos], 1).view(-1, 3, 3)
@@ -123,20 +120,8 @@ def _apply_color_jitter(images: Tensor, matrix: Tensor, offset: Tensor, gamma: T
     return changed.clamp_min(1e-6).pow(gamma[:, None, None, None])
 
 
-def _blur(images: Tensor, sigma: Tensor) -> Tensor:
-    """Blur the images whose sigma (N,), in pixels, is above 0."""
-    chosen = torch.nonzero(sigma > 0).flatten()
-    if len(chosen) == 0:
-        return images
-    from kornia.filters import gaussian_blur2d
-
-    size = 2 * math.ceil(2 * float(sigma.max())) + 1
-    spread = sigma[chosen][:, None].expand(-1, 2).to(images)
-    return images.index_copy(0, chosen, gaussian_blur2d(images[chosen], (size, size), spread))
-
-
-def _blur_without_sync(images: Tensor, sigma: Tensor, sigma_range: tuple[float, float]) -> Tensor:
-    """Compute the same as `_blur` without reading `sigma` on the host, by filtering all images."""
+def _blur(images: Tensor, sigma: Tensor, sigma_range: tuple[float, float]) -> Tensor:
+    """Blur the images whose sigma (N,), in pixels, is above 0. All are filtered, so that no shape depends on chance."""
     from kornia.filters import filter2d_separable
 
     radius = math.ceil(2 * max(sigma_range))

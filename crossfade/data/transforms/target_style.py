@@ -13,11 +13,11 @@ from torch import Tensor
 from crossfade.core.device import widest_float
 from crossfade.core.validation import Section
 from crossfade.data.clip import Clip
+from crossfade.data.decoded import BLACK
+from crossfade.data.transforms.zoomed_crop import Uncropped
 
 LEVELS = 256
 """Number of values of a channel."""
-BLACK = 0.02
-"""Pixels up to this value say nothing about the exposure: they are a scanner's ground, or the rim of an endoscope."""
 
 
 class TargetStyleConfig(Section):
@@ -53,30 +53,32 @@ def with_target_style(source: Clip, target: Tensor, config: TargetStyleConfig | 
     return Clip(frames, source.labels, source.optical_flow, source.names)
 
 
-def recolored(source: Clip, target: Clip, probability: float) -> Clip:
-    """Give some single frames the mean and the contrast of a target frame, channel by channel; black stays black.
+def recolored(crops: Clip, source: Uncropped | Clip, target: Uncropped | Clip, probability: float) -> Clip:
+    """Change some crops of single source frames as if these had the mean and the contrast of a target frame.
 
-    Unlike histogram matching, it keeps how far a crack stands out from its wall. Of batches with `uncropped` frames,
-    these are read and changed.
+    It works channel by channel, and black stays black. Unlike histogram matching, it keeps how far a crack stands out
+    from its wall.
     """
-    if source.uncropped:
-        pairs = zip(source.uncropped, target.uncropped, strict=True)
-        return replace(source, uncropped=tuple(recolored(*both, probability) for both in pairs))
-    happens = torch.rand(len(source.now), 1, 1, 1, device=source.now.device) < probability
-    if happens.is_cpu and not happens.any():  # asking a GPU would make the host wait
-        return source
-    (lit, mean, spread), (_, new_mean, new_spread) = _moments(source.now), _moments(target.now)
-    changed = ((source.now - mean) * new_spread / spread.clamp(min=1 / LEVELS) + new_mean).clamp(0, 1)
+    images = crops.now
+    happens = torch.rand(len(images), 1, 1, 1, device=images.device) < probability
+    (mean, spread), (new_mean, new_spread) = (_colors(each)[..., None, None].unbind(1) for each in (source, target))
+    changed = ((images - mean) * new_spread / spread.clamp(min=1 / LEVELS) + new_mean).clamp(0, 1)
     has_content = new_spread.amax(1, keepdim=True) > 1 / LEVELS  # a blank frame would erase the source's
-    return replace(source, frames=torch.where(lit & happens & has_content, changed, source.now)[:, None])
+    return replace(crops, frames=torch.where(_lit(images) & happens & has_content, changed, images)[:, None])
 
 
-def _moments(images: Tensor) -> tuple[Tensor, Tensor, Tensor]:
-    """Return the pixels (B, 1, H, W) that are not black, and their means and standard deviations (B, 3, 1, 1)."""
-    lit = images.amax(1, keepdim=True) > BLACK
+def _lit(images: Tensor) -> Tensor:
+    return images.amax(1, keepdim=True) > BLACK
+
+
+def _colors(frames: Uncropped | Clip) -> Tensor:
+    """Return the `colors` (B, 2, 3) of `Decoded` for whole frames or for crops."""
+    if not isinstance(frames, Clip):
+        return frames.colors
+    images, lit = frames.now, _lit(frames.now)
     weights = lit / lit.sum((2, 3), keepdim=True).clamp(min=1)
-    mean = (weights * images).sum((2, 3), keepdim=True)
-    return lit, mean, (weights * (images - mean).square()).sum((2, 3), keepdim=True).sqrt()
+    mean = (weights * images).sum((2, 3))
+    return torch.stack([mean, (weights * (images - mean[..., None, None]).square()).sum((2, 3)).sqrt()], 1)
 
 
 def matching_table(source: Tensor, template: Tensor) -> Tensor:

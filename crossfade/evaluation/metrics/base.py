@@ -71,7 +71,8 @@ class Sample:
         """
         if self.label is None:
             raise ValueError("a frame without a label has no confusion matrix")
-        return count_pixels(self.prediction, self.label, self.num_classes)
+        device = self.label.device if self.logits is None else self.logits.device
+        return count_pixels(self.prediction.to(device), self.label.to(device), self.num_classes)
 
 
 @dataclass(frozen=True)

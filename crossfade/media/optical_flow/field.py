@@ -5,6 +5,7 @@ pixel (x, y) of frame i is seen at (x + u, y + v) in frame j. Warping frame j wi
 x (to the right), channel 1 is y (down), both in pixels of frame i's grid.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 import torch
@@ -28,6 +29,15 @@ class OpticalFlow:
     def size(self) -> tuple[int, int]:
         """(H, W) of the grid."""
         return self.flow.shape[-2], self.flow.shape[-1]
+
+    @property
+    def nbytes(self) -> int:
+        """The memory that it takes."""
+        return self.flow.nbytes + self.valid.nbytes
+
+    def mapped(self, move: Callable[[Tensor], Tensor]) -> "OpticalFlow":
+        """Apply a function to both tensors."""
+        return OpticalFlow(move(self.flow), move(self.valid))
 
     def resized(self, size: tuple[int, int]) -> "OpticalFlow":
         """Resize the optical flow to `size` = (H, W).

@@ -1,4 +1,4 @@
-"""Crops and patches of the target that are cut behind the encoder, from the cached features of whole frames.
+"""Crops and patches of the target that are cut behind the encoder, from the features of whole frames.
 
 A transformer describes a crop otherwise than the same pixels within their frame, which is what it gets at inference.
 A head that learns the target from crops alone therefore loses about two points of mIoU on streets. Behind the frozen
@@ -6,27 +6,38 @@ encoder, a crop also costs a third of the time. Crops lie around the classes, so
 over the frame, or it would hardly see the clutter that resembles them.
 """
 
-from collections.abc import Sequence
-from functools import cached_property
-from pathlib import Path
-from tempfile import TemporaryDirectory
+import math
+from functools import cached_property, partial
 from typing import NamedTuple, final
 
 import torch
 from torch import Tensor
 
+from crossfade.core.device import constant
 from crossfade.core.errors import UserError
 from crossfade.data.clip import Clip
-from crossfade.data.transforms.crop import draw_windows
-from crossfade.models.frame.base import resized_labels, upsample
-from crossfade.models.frame.detailed_vit import find_detailed, reduced
-from crossfade.models.frozen.features import FeatureCache
+from crossfade.data.decoded import Decoded
+from crossfade.data.store import Store
+from crossfade.data.transforms.zoomed_crop import Uncropped, positions
+from crossfade.models.frame.detailed_vit import find_detailed, reduced, reduced_size
 from crossfade.models.frozen.patches import Patches
-from crossfade.models.frozen.precision import Precision
+from crossfade.models.frozen.precision import Precision, ReducedEncoder
 from crossfade.models.video_network import VideoNetwork
 
 PATCHES = 384
 """The patches that a step draws from each frame: about a third of 480 by 640 pixels."""
+
+
+class Encoded(NamedTuple):
+    """The features (N, C) of the patches of B frames, frame after frame and row by row, and their grids (B, 2)."""
+
+    features: Tensor
+    grids: Tensor
+
+    @property
+    def nbytes(self) -> int:
+        """The memory that it takes."""
+        return self.features.nbytes
 
 
 class Sample(NamedTuple):
@@ -39,51 +50,65 @@ class Sample(NamedTuple):
 
 @final
 class WholeFrames:
-    """Cuts crops with their features from frames, each of which the encoder reads once.
-
-    Attributes:
-        folder: a cache of features, such as a teacher's; None: a temporary one.
-    """
-
-    folder: Path | None = None
+    """Cuts crops with their features from frames. The encoder must not change after the first call of `encoded`."""
 
     def __init__(self, network: VideoNetwork) -> None:
-        """Raise a UserError unless the network is a `detailed_vit` whose encoder is frozen."""
+        """Raise a UserError unless the network is a `detailed_vit`."""
         detailed = find_detailed(network.frame)
-        if detailed is None or any(each.requires_grad for each in detailed.coarse.encoder.parameters()):
-            raise UserError(
-                "whole_frames needs a network of the kind detailed_vit without trained_blocks: set whole_frames: 0, "
-                "and self_training: 1 for a loss on the unmixed target"
-            )
-        self._model, self._temporary = detailed, TemporaryDirectory()
+        if detailed is None:
+            raise UserError("whole_frames needs a network of the kind detailed_vit: set whole_frames: 0")
+        self._model = detailed
 
     @cached_property
-    def _cache(self) -> FeatureCache:
-        coarse = self._model.coarse  # at the first step, it has its weights and its device
-        cache = FeatureCache(coarse, self.folder, Precision.fastest(coarse.mean.device))
-        if self.folder is None:  # no other run has an encoder that has learned, so a shared folder would only fill up
-            cache.folder = Path(self._temporary.name)
-        return cache
+    def _encoder(self) -> ReducedEncoder:
+        coarse = self._model.coarse  # by now, it has its weights and its device
+        return ReducedEncoder(coarse, Precision.fastest(coarse.mean.device))
 
-    def sample(self, frames: Sequence[Clip], size: tuple[int, int]) -> Sample:
-        """Cut a crop of (h, w) around a random class of each labeled frame, and draw `PATCHES` of it uniformly."""
-        coarse, crops, patches = self._model.coarse, [], []
-        for frame in frames:
-            whole = self._cache.of_frame(reduced(frame.now, self._model.shrink))
-            crops.append(self._crop(frame, whole, size))
-            every = Patches.all_of(whole[0], frame.labels_now[0].to("cpu", torch.uint8).numpy())
-            patches.append(every.sample(every.weights(0.0), PATCHES))
-        images, features, labels = (torch.cat(part).to(coarse.mean.device) for part in zip(*crops, strict=True))
-        features = features.contiguous(memory_format=torch.channels_last)
-        return Sample({1: images, coarse.stride: features}, labels, Patches.joined(patches))
+    @cached_property
+    def _store(self) -> Store:
+        return Store(self._model.coarse.mean.device)
 
-    def _crop(self, frame: Clip, features: Tensor, size: tuple[int, int]) -> tuple[Tensor, Tensor, Tensor]:
-        """Cut the image, the features and the labels along the borders of the patches."""
-        window, patches, pixels = draw_windows(frame, size, balanced=True), [], []
-        for start, length, side, cells in zip(window[:2], size, frame.now.shape[2:], features.shape[2:], strict=True):
-            count = min(cells, max(1, round(length / self._model.shrink / self._model.coarse.stride)))
-            first = min(round(int(start) * cells / side), cells - count)
-            patches.append(slice(first, first + count))
-            pixels.append(slice(round(first * side / cells), round((first + count) * side / cells)))
-        image, labels = frame.now[..., pixels[0], pixels[1]], frame.labels_now[..., pixels[0], pixels[1]]
-        return upsample(image, size), features[..., patches[0], patches[1]].float(), resized_labels(labels, size)
+    def encoded(self, clip: Clip) -> Encoded:
+        """Return the features of a batch's `uncropped` frames, which stay on the device as far as they fit."""
+        found = [
+            self._store.get(name, partial(self._encode, frame)) if frame.is_labeled else self._blank(frame)
+            for name, frame in zip(clip.names, clip.uncropped, strict=True)
+        ]
+        with torch.autocast(clip.frames.device.type, enabled=False):  # which refuses to concatenate float16
+            return Encoded(torch.cat([each.features for each in found]), torch.cat([each.grids for each in found]))
+
+    def _encode(self, frame: Decoded) -> Encoded:
+        """Encode a frame by itself, so that its features do not depend on the batch in which it is first drawn."""
+        features = self._encoder(reduced(frame.pixels[None, :3] / 255, self._model.shrink))[0]
+        grid = constant(features.shape[1:], features.device, torch.int64)
+        return Encoded(features.flatten(1).T.to(torch.float16).contiguous(), grid[None])
+
+    def _blank(self, frame: Decoded) -> Encoded:
+        """Stand in for a frame without labels, which adds nothing to a loss."""
+        ((stride, channels),), device = self._model.channels.items(), frame.pixels.device
+        grid = [math.ceil(side / stride) for side in reduced_size(frame.pixels.shape[1:], self._model.shrink)]
+        features = torch.zeros(math.prod(grid), channels, dtype=torch.float16, device=device)
+        return Encoded(features, constant(grid, device, torch.int64)[None])
+
+    def sample(self, frames: Uncropped, encoded: Encoded) -> Sample:
+        """Cut a crop around a random class of each frame, along the borders of its patches, and draw `PATCHES`."""
+        (stride,), device, sizes, grids = self._model.channels, frames.sizes.device, frames.sizes, encoded.grids
+        cell = self._model.shrink * stride
+        counts = [max(1, round(side / cell)) for side in frames.crop]
+        corners = frames.corners(constant(frames.crop, device, torch.int64).expand_as(sizes))
+        first = (corners * grids / sizes).round().long().minimum(grids - constant(counts, device, torch.int64))
+        start, end = ((each * sizes / grids).round().long() for each in (first, first + constant(counts, device)))
+        crops = frames.resized(start, end - start, [math.ceil(count * cell) + 2 for count in counts])
+        rows, columns = (first[:, axis, None] + torch.arange(counts[axis], device=device) for axis in (0, 1))
+        features = encoded.features[positions(grids, rows[:, :, None], columns[:, None])].float().permute(0, 3, 1, 2)
+        return Sample({1: crops.now, stride: features}, crops.labels_now, _patches(frames, encoded))
+
+
+def _patches(frames: Uncropped, encoded: Encoded) -> Patches:
+    """Draw patches of each frame uniformly, with the labels at the centers of their quarters."""
+    grids, device = encoded.grids[:, :, None], frames.sizes.device
+    cells = (torch.rand(len(grids), 2, PATCHES, device=device) * grids).long()
+    quarters = (cells[..., None] + constant([0.25, 0.75], device)) * (frames.sizes[:, :, None] / grids)[..., None]
+    labels = frames.labels_at(quarters[:, 0, :, :, None].long(), quarters[:, 1, :, None].long())
+    features = encoded.features[positions(encoded.grids, cells[:, 0], cells[:, 1])]
+    return Patches(features.flatten(0, 1), labels.flatten(0, 1))

@@ -10,6 +10,7 @@ import os
 import threading
 from collections.abc import Callable, Sequence
 from functools import cached_property
+from itertools import groupby
 from pathlib import Path
 from typing import final
 
@@ -20,7 +21,6 @@ from torch import Tensor
 
 from crossfade.core.errors import UserError
 from crossfade.core.files import DAMAGED_ZIP, atomic_path, expanded
-from crossfade.data.dataset import frame_to_tensor
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frozen.precision import Precision, ReducedEncoder
 from crossfade.models.weight_files import module_hash
@@ -65,7 +65,7 @@ class FeatureCache:
 
     def of(self, image: NDArray[np.uint8]) -> Tensor:
         """Return the features (C, h, w) of a frame (H, W, 3), as 16-bit floats on the CPU."""
-        return self.derived("", image, lambda: self._encode(image))
+        return self.together([image], keep=True)[0]
 
     def of_frame(self, frame: Tensor) -> Tensor:
         """Return the same as (1, C, h, w), for a frame (1, 3, H, W) in [0, 1]."""
@@ -73,8 +73,19 @@ class FeatureCache:
 
     def once(self, image: NDArray[np.uint8]) -> Tensor:
         """Return the same as `of`, but do not add it to the cache."""
-        cached = None if self.folder is None else _read(self._file("", image))
-        return _stored_form(self._encode(image)) if cached is None else cached
+        return self.together([image], keep=False)[0]
+
+    def together(self, images: Sequence[NDArray[np.uint8]], keep: bool) -> list[Tensor]:
+        """Return the same for some frames, of which those that are new and of one size are encoded as a batch."""
+        files = [self.folder and self._file("", image) for image in images]
+        found = {k: cached for k, file in enumerate(files) if file and (cached := _read(file)) is not None}
+        for _, alike in groupby((k for k in range(len(images)) if k not in found), lambda k: images[k].shape):
+            batch = [*alike]
+            for k, features in zip(batch, self._encode([images[k] for k in batch]), strict=True):
+                found[k] = _stored_form(features)
+                if keep and (file := files[k]):
+                    self._write(file, found[k])
+        return [found[k] for k in range(len(images))]
 
     def derived(self, key: str, image: NDArray[np.uint8], compute: Callable[[], Tensor]) -> Tensor:
         """Cache what is computed from a frame and its features; `key` names all else that determines it."""
@@ -83,10 +94,7 @@ class FeatureCache:
         file = self._file(key, image)
         if (cached := _read(file)) is not None:
             return cached
-        features = _stored_form(compute())
-        if self.grows:
-            with atomic_path(file) as temporary, temporary.open("wb") as opened:
-                np.savez(opened, features=features.numpy())
+        self._write(file, features := _stored_form(compute()))
         return features
 
     def shape(self, size: Sequence[int]) -> tuple[int, int, int]:
@@ -99,11 +107,16 @@ class FeatureCache:
         digest = hashlib.sha256(self._key + key.encode() + repr(image.shape).encode() + image.tobytes())
         return self.folder / f"{digest.hexdigest()[:32]}.npz"
 
-    def _encode(self, image: NDArray[np.uint8]) -> Tensor:
-        _, frame = frame_to_tensor(image, (image.shape[0], image.shape[1]))
+    def _write(self, file: Path, features: Tensor) -> None:
+        if self.grows:
+            with atomic_path(file) as temporary, temporary.open("wb") as opened:
+                np.savez(opened, features=features.numpy())
+
+    def _encode(self, images: Sequence[NDArray[np.uint8]]) -> Tensor:
+        frames = torch.from_numpy(np.stack(images)).to(self.model.mean.device).permute(0, 3, 1, 2).float() / 255
         with self._lock:
             encoder = self._encoder
-        return encoder(frame)[0]
+        return encoder(frames)
 
 
 def as_image(frame: Tensor) -> NDArray[np.uint8]:

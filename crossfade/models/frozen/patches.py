@@ -55,6 +55,10 @@ class Patches:
             features = torch.cat([part.features for part in parts])
         return Patches(features, torch.cat([part.labels for part in parts]))
 
+    def to(self, device: torch.device) -> "Patches":
+        """Return the patches on a device."""
+        return Patches(self.features.to(device), self.labels.to(device))
+
     def at(self, indices: Tensor) -> "Patches":
         """Select patches by their indices."""
         return Patches(self.features[indices], self.labels[indices])
@@ -76,14 +80,15 @@ def labeled_loss(
 ) -> Callable[[], Tensor]:
     """Put the head into train mode, and return a function that draws a batch and computes its loss.
 
-    A batch has about `counts` patches of the labeled domains, drawn by `Patches.weights(class_balance)`. A `new` head
-    estimates its batch-norm statistics; a trained one keeps those of its many training frames. With `bf16`, a CPU
+    A batch has about `counts` patches of the labeled domains, drawn on the head's device by their `weights`. A `new`
+    head estimates its batch-norm statistics; a trained one keeps those of its many training frames. With `bf16`, a CPU
     computes the head in bfloat16.
     """
     model.train()
     for layer in batch_norms(model):
         layer.train(new)
     groups = [max(1, round(count / DROPOUT_GROUPS)) for count in counts]
+    labeled = [each.to(next(model.parameters()).device) for each in labeled]
     domains = [(each, each.weights(class_balance), DROPOUT_GROUPS * n) for each, n in zip(labeled, groups, strict=True)]
 
     def loss() -> Tensor:

@@ -11,12 +11,9 @@ from contextlib import chdir
 from pathlib import Path
 from typing import Any
 
-import torch
-
 from crossfade.core.device import choose_device
 from crossfade.core.errors import UserError, unknown_name
 from crossfade.core.files import expanded
-from crossfade.core.progress import readable
 from crossfade.core.results import locked
 from crossfade.data.flips import describe_flips
 from crossfade.datasets.footage.config import FootageConfig
@@ -30,7 +27,6 @@ from crossfade.media.folders import is_hidden
 from crossfade.media.video.addresses import is_address
 from crossfade.media.video.sizes import usual_shape
 from crossfade.models.checkpoint_io import DESCRIPTION, Model
-from crossfade.models.frozen.precision import Precision
 from crossfade.pipeline.adaptation.answered import answers_with_pictures, warn_of_lost_answers
 from crossfade.pipeline.adaptation.arguments import (
     DATA,
@@ -51,6 +47,7 @@ from crossfade.pipeline.adaptation.plan import make_plan
 from crossfade.pipeline.adaptation.project import Project, write_project
 from crossfade.pipeline.adaptation.result import is_result
 from crossfade.pipeline.adaptation.start import DEFAULT_MODEL, Start, started_from_default
+from crossfade.pipeline.budget import fitting_budget
 from crossfade.pipeline.config.students import BUDGETS, CONTROL, PAIR, TEACHER
 from crossfade.pipeline.in_process import run_stages
 from crossfade.pipeline.named_models import load_named_model
@@ -63,8 +60,6 @@ _log = logging.getLogger(__name__)
 
 NOT_OF_THE_MODEL = ("minutes", "steps", "model", "teacher", "student", "flip", "distill", "memory", "test")
 """The arguments that `crossfade.load_model` does not take, besides the labels."""
-GPU_BYTES_IN_16_BITS, GPU_BYTES_IN_FLOAT32 = 6 * 10**9, 10 * 10**9
-"""The free memory for the budget `gpu`: 1.5 times what its weights and one step need at least."""
 
 
 def adapt_footage(
@@ -226,24 +221,11 @@ def _budget(given: str | None, result: Path, runtime: Runtime) -> str:
     if given is not None and given not in BUDGETS:
         raise unknown_name("budget", given, BUDGETS)
     device = choose_device(runtime.device)
-    fitting = given or _fitting_budget(device)
+    fitting = given or fitting_budget(device)
     budget = given or recorded_budget(result) or fitting
     if budget != fitting:
         _log.warning("%s keeps the %s budget that it was made with; --budget %s changes it", result, budget, fitting)
     return budget
-
-
-def _fitting_budget(device: torch.device) -> str:
-    if device.type != "cuda":
-        return "laptop"
-    torch.cuda.empty_cache()  # or what an earlier call in this process has freed would count as used
-    free, _ = torch.cuda.mem_get_info(device)
-    needed = GPU_BYTES_IN_FLOAT32 if Precision.fastest(device) == Precision() else GPU_BYTES_IN_16_BITS
-    if free >= needed:
-        return "gpu"
-    said = "the GPU has %s free, which suits --budget laptop; --budget gpu needs about %s"
-    _log.warning(said, readable(free), readable(needed))
-    return "laptop"
 
 
 def _check_out(out: Path, model: str | Model | None, videos: Sequence[str]) -> None:

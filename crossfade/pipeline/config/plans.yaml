@@ -90,10 +90,11 @@ gpu:                   # `--budget gpu`
     memory: {method: {steps: 1200, clips: 96}, training: {batch: 8}}
     distilled: {method: {distillation: {teacher: {offline: {frames: 2400}}}}, training: {steps: 8000, batch: 16}}
   source:
+    size: [640, 848]   # wide frames are then as high as a crop
     network_name: dinov2_base
-    network: {preset: dinov2_base_tuned}
+    network: {preset: dinov2_base_tuned, pretraining: {training: {crop: &crop [448, 448]}}}
     street_model: street-dinov2-base
-    adapted: {preset: base_mean_teacher}
+    adapted: {preset: base_mean_teacher, training: {crop: *crop}}
   names:
     adapted: {method: {steps: 3000, frames: 600, source_frames: 400}, training: {batch: 8}}
   model:               # as many crops as in the longest training that was measured on a CPU

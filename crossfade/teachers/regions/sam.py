@@ -36,7 +36,7 @@ SIDE, STRIDE = 512, 4
 """SAM reads a square of at most this side, half of what it was trained on, and its masks have this stride."""
 MEAN, DEVIATION = (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)
 PROMPTS, AT_ONCE = 40, 10
-"""Points in a frame, each of which gives three masks, and in a batch."""
+"""Points in a frame, each of which gives three masks, and in a batch on a CPU."""
 MIN_IOU, MIN_STABILITY, MIN_CELLS = 0.3, 0.5, 6
 """What a mask needs: its predicted IoU, the IoU between its logits above 1 and above -1, and its area."""
 SAME = 0.85
@@ -89,7 +89,7 @@ class RegionFinder:
         decode = partial(self._model, image_embeddings=[*map(torch.reshape, parts, self._shapes)])
         pixels = self._side * points.to(self._model.device)
         with self._features.precision.autocast(self._model.device):
-            found = [decode(input_points=some[None]) for some in pixels.split(AT_ONCE)]
+            found = [decode(input_points=some[None]) for some in pixels.split(AT_ONCE if pixels.is_cpu else PROMPTS)]
         logits = torch.cat([each.pred_masks.flatten(0, 2) for each in found]).float().cpu()
         # The decoder's transposed convolutions leave a checkerboard where it is unsure.
         logits = torch.from_numpy(np.stack([cv2.GaussianBlur(each, (3, 3), 0) for each in logits.numpy()]))

@@ -30,7 +30,7 @@ def calibrated(probabilities: Tensor, class_pixels: Sequence[int], power: float)
     """Weigh probabilities (K, h, w) by the classes' shares to a power."""
     if not power:
         return probabilities
-    weighed = probabilities * balanced_weights(class_pixels, -power, RAREST)[:, None, None]
+    weighed = probabilities * balanced_weights(class_pixels, -power, RAREST).to(probabilities.device)[:, None, None]
     return weighed / weighed.sum(0)  # F.normalize is far slower across the first dimension
 
 
@@ -59,5 +59,6 @@ def _nearest_to_source(frames: Iterable[Tensor], class_pixels: Sequence[int], po
     counts = torch.ones(len(powers), len(class_pixels), dtype=torch.int64)
     for probabilities in frames:
         for row, power in zip(counts, powers, strict=True):
-            row += calibrated(probabilities, class_pixels, power).max(0).indices.flatten().bincount(minlength=len(row))
+            winners = calibrated(probabilities, class_pixels, power).max(0).indices
+            row += winners.flatten().bincount(minlength=len(row)).cpu()
     return int((counts.double().log() @ torch.tensor(class_pixels).double()).argmax())

@@ -36,9 +36,9 @@ class Scorer:
                 whole, zoomed = (class_ids(view.probabilities[name], self.size) for view in views)
                 reference = whole
                 if self.labeled is not None:
-                    reference = torch.tensor(self.labeled.label_of(*place))
+                    reference = torch.tensor(self.labeled.label_of(*place), device=whole.device)
                     matrix.update(whole, reference)
-                matrix.update(zoomed, torch.from_numpy(zoomed_labels(reference.numpy())))
+                matrix.update(zoomed, torch.from_numpy(zoomed_labels(reference.cpu().numpy())).to(zoomed.device))
         ious = torch.stack([matrix.iou() for matrix in matrices.values()])
         # A class of the source that any candidate finds counts for all, so that finding nothing is not consistent.
         counted = ~ious.isnan().all(0) & (torch.tensor(self.class_pixels) > 0)

@@ -137,7 +137,7 @@ class Vote:
     def winners(self, prediction: Prediction, place: Place) -> NDArray[np.uint8]:
         """Return the class ids (H, W) with the most votes in one frame."""
         votes, _ = self._count(prediction, self._ballots(prediction, place))
-        return class_ids(votes, self.size).to(torch.uint8).numpy()
+        return class_ids(votes, self.size).to("cpu", torch.uint8).numpy()
 
     def label_all(self, predict: Predict, target: Domain, places: Sequence[Place]) -> Iterator[NDArray[np.uint8]]:
         """Yield the `labels` of some frames in their order, with votes that are averaged over time."""
@@ -155,12 +155,12 @@ class Vote:
     def labels(self, prediction: Prediction, place: Place, ballots: Tensor | None = None) -> NDArray[np.uint8]:
         """Return the class ids (H, W) with the most votes, 255 where they are disputed, and any true labels."""
         votes, alone = self._count(prediction, self._ballots(prediction, place) if ballots is None else ballots)
-        pixels = torch.tensor(self.class_pixels)
+        pixels = torch.tensor(self.class_pixels, device=votes.device)
         most, winners = votes.max(0)
         # The students' doubt counts by their share: a teacher that is trusted more has to correct what they invent.
         rivals = alone.sum(0).clamp(max=1) * (alone * (pixels[:, None, None] < pixels[winners])).amax(0)
-        disputed = winners.masked_fill(rivals <= self.config.dispute * most, IGNORE).numpy()
-        ids = class_ids(votes, self.size).to(torch.uint8).numpy()
+        disputed = winners.masked_fill(rivals <= self.config.dispute * most, IGNORE).cpu().numpy()
+        ids = class_ids(votes, self.size).to("cpu", torch.uint8).numpy()
         ids = np.where(ids == resize_labels(disputed, self.size), np.uint8(IGNORE), ids)
         if self.labeled is None or place[0].frames[place[1]].label is None:
             return ids
@@ -195,22 +195,23 @@ class Vote:
         """Return the votes (2 K, h, w) of all candidates, followed by those that do not follow the teacher."""
         grid, image = grid_of(self.size), place[0].frames[place[1]].image
         regions, rejected = self.kept.get(image, ()), self.rejected.get(image, ())
-        masks = prediction.masks(grid) if regions or rejected else {}
+        masks, device = prediction.masks(grid) if regions or rejected else {}, prediction.device
 
         def cast(name: str) -> Tensor:
             own = calibrated(prediction.resized(name, grid), self.class_pixels, self.powers.get(name, 0.0))
             if false := [each.mask(masks[name]) for each in rejected if each.candidate == name]:
-                own[:, torch.from_numpy(np.any(false, 0))] = torch.eye(len(own))[self.background][:, None]
+                background = torch.eye(len(own), device=device)[self.background][:, None, None]
+                return torch.where(torch.from_numpy(np.any(false, 0)).to(device), background, own)
             return own
 
-        votes, alone = ballots = torch.zeros(2, len(self.class_pixels), *grid)
+        votes, alone = ballots = torch.zeros(2, len(self.class_pixels), *grid, device=device)
         for name, weight in self.weights.items():
             (votes if CANDIDATES[name].follows_teacher else ballots).add_(weight * cast(name))
         if regions:
-            found, finders = torch.zeros_like(votes), torch.zeros(grid)
+            found, finders = torch.zeros_like(votes), torch.zeros(grid, device=device)
             for name, answer in dict.fromkeys((each.candidate, each.answer) for each in regions):
                 own = [each.mask(masks[name]) for each in regions if (each.candidate, each.answer) == (name, answer)]
-                finders += (inside := torch.from_numpy(np.any(own, 0)))
+                finders += (inside := torch.from_numpy(np.any(own, 0)).to(device))
                 # Calibration must not remove what a person has confirmed.
                 found += inside * (prediction.resized(name, grid) if answer else cast(name))
             votes, alone = torch.where(finders > 0, found / finders, votes), alone * (finders == 0)
@@ -220,9 +221,9 @@ class Vote:
         """Split the ballots; the teacher alone decides on classes that the source lacks, and on answers."""
         grid, (votes, alone) = grid_of(self.size), ballots.chunk(2)
         taught = upsample(prediction.probabilities[TEACHER][None], grid)[0]
-        decided = (torch.tensor(self.class_pixels) == 0)[taught.max(0).indices].float()
+        decided = (torch.tensor(self.class_pixels, device=votes.device) == 0)[taught.max(0).indices].float()
         if prediction.answered is not None:
-            decided = decided.maximum(upsample(prediction.answered.cpu()[None, None], grid)[0, 0])
+            decided = decided.maximum(upsample(prediction.answered.to(votes.device)[None, None], grid)[0, 0])
         return votes.lerp(taught, decided), alone * (1 - decided)
 
 

@@ -32,7 +32,7 @@ def averaged_over_time(votes: Sequence[Tensor], domain: Domain, places: Sequence
 def _carried(maps: Tensor, domain: Domain, start: Place, end: Place) -> Tensor | float:
     """Warp the maps of one frame onto another, weighed by the trust in that; 0 if nothing links the two."""
     (video, first), (other, last) = start, end
-    for track in tracks(domain, video, first, last) if video.name == other.name else ():
+    for track in tracks(domain, video, first, last, maps.device) if video.name == other.name else ():
         if track.frame == last:
             # Where optical flow fails in most of a frame, as between distant frames of a drive, the rest is imprecise.
             return track.valid.mean() * track.trust * warp(maps[None], track.flow)[0][0]

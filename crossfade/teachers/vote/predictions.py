@@ -15,7 +15,7 @@ from crossfade.core.files import atomic_path
 from crossfade.core.progress import ProgressBar
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.views import Zoomed
-from crossfade.inference.enlarging import labels_at
+from crossfade.inference.enlarging import label_map, labels_at
 from crossfade.models.frame.base import upsample
 from crossfade.teachers.base import Teacher
 from crossfade.teachers.label import label_files
@@ -39,13 +39,18 @@ class Prediction(NamedTuple):
     probabilities: Mapping[str, Tensor]
     answered: Tensor | None = None
 
+    @property
+    def device(self) -> torch.device:
+        """Where the probabilities are."""
+        return next(iter(self.probabilities.values())).device
+
     def resized(self, name: str, grid: tuple[int, int]) -> Tensor:
         """Return a candidate's probabilities (K, h, w) on a grid."""
         return upsample(_logits(self.probabilities[name]), grid)[0].softmax(0)
 
     def masks(self, grid: tuple[int, int]) -> dict[str, NDArray[np.uint8]]:
         """Return each candidate's class ids (h, w) on a grid."""
-        return {name: class_ids(each, grid).to(torch.uint8).numpy() for name, each in self.probabilities.items()}
+        return {name: label_map(_logits(each), grid, False) for name, each in self.probabilities.items()}
 
 
 Predict = Callable[[Place, bool], Prediction]
@@ -76,10 +81,13 @@ class Predictor:
 
 @final
 class StoredPredictions:
-    """A folder with one of NumPy's zip archives for each frame, numbered like the pseudo-labels."""
+    """A folder with one of NumPy's zip archives for each frame, numbered like the pseudo-labels.
 
-    def __init__(self, folder: Path, target: Domain) -> None:
-        self._files = label_files(target, folder)
+    They are read onto the `device`, where the vote then counts them.
+    """
+
+    def __init__(self, folder: Path, target: Domain, device: torch.device | str = "cpu") -> None:
+        self._files, self._device = label_files(target, folder), device
 
     def write(self, predictor: Predictor, refiner: Refiner, places: Sequence[Place], zoomed: Sequence[Place]) -> None:
         """Store the predictions for some frames and for the `zoomed` ones, unless an interrupted call has."""
@@ -99,7 +107,7 @@ class StoredPredictions:
     def read(self, place: Place, zoomed: bool = False) -> Prediction:
         """Read what `write` has stored for a frame."""
         with np.load(self._file(place, zoomed)) as arrays:
-            maps = {name: torch.from_numpy(values) / LEVELS for name, values in arrays.items()}
+            maps = {name: torch.from_numpy(values).to(self._device) / LEVELS for name, values in arrays.items()}
         answered = maps.pop(ANSWERED, None)
         # What was rounded to 0 gets the middle of its range, because the vote interpolates logarithms.
         return Prediction({name: each.clamp(min=0.25 / LEVELS) for name, each in maps.items()}, answered)

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 from dataclasses import replace
+from importlib import import_module
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -208,17 +209,30 @@ def test_labels_that_join_the_images_later_are_scored_in_place():
     assert footage_of(target, find_files(target)) is None
 
 
+@pytest.mark.parametrize(("device", "budget"), [("cpu", "laptop"), ("cuda", "gpu")])
+def test_init_chooses_the_budget_of_its_machine_and_says_so(device, budget, monkeypatch, capsys):
+    film("stills")
+    monkeypatch.setattr("crossfade.core.device.choose_device", lambda: torch.device(device))
+    monkeypatch.setattr(torch.cuda, "mem_get_info", lambda _: (40 * 10**9,) * 2)
+    monkeypatch.setattr("crossfade.models.frozen.precision.Precision.fastest", lambda _: None)
+    assert main(INIT) == 0
+    assert f"the budget {budget} suits this machine's {device}" in capsys.readouterr().out
+    assert ("dinov2_base" in read_params(Path("mine/params.yaml")).networks) == (budget == "gpu")
+
+
 @pytest.mark.parametrize("budget", ["laptop", "gpu"])
 def test_a_gpu_with_the_budget_of_a_laptop_gets_a_warning(budget, monkeypatch, caplog, capsys):
     film("stills")
     assert main([*INIT, "--budget", budget]) == 0
     assert ("give --budget gpu" in capsys.readouterr().out) == (budget == "laptop")
     monkeypatch.chdir("mine")
-    monkeypatch.setattr(os, "execv", Mock())
     for name in ("indexed_pair", "Run", "train_run"):
         monkeypatch.setattr(train, name, Mock())
     monkeypatch.setattr(train, "choose_device", torch.device)
-    for device, words in (("cpu", "--gpus=0"), ("cuda", "--on=slurm:partition=gpu")):
-        main(["run", words])
+    flow = import_module("flows.benchmark")
+    for name in ("choose", "update_versions", "read_graph", "run_stages"):
+        monkeypatch.setattr(flow, name, Mock(return_value=None if name == "run_stages" else Mock()))
+    for device, options in (("cpu", {"gpus": 0}), ("cuda", {"on": "slurm:partition=gpu"})):
+        flow.benchmark.fn(**options)
         train.pretrain(Workspace(), read_params(), "own", "dinov2_small", 0, Runtime(device=device))
         assert caplog.text.count("was planned for a laptop") == 2 * (device == "cuda" and budget == "laptop")

@@ -1,120 +1,129 @@
-# VIPER to Cityscapes-Seq by STCL, on DINOv2 with a detail branch; it needs a GPU.
+# VIPER to Cityscapes-Seq by the default recipe, beside STCL in its published setting; it needs a GPU.
 # crossfade use viper_cityscapes_dinov2 viper=PATH cityscapes=PATH
 #
-# STCL on a teacher's pseudo-labels, with a temporal module, and lite0 beside it. It has not run on a GPU, nor on the real
-# data sets.
+# `adapted` and `control` have the budget of a GPU. `stcl` and `tps_deep` are those of viper_cityscapes_resnet101, which
+# lists how they differ from the published training. It has not run on a GPU, nor on the real data sets.
 
 seeds: [0]
 
 pairs:
-  viper_cityscapes_dinov2: {source: viper, target: cityscapes, label_space: viper15, size: [512, 1024]}
+  viper_cityscapes_dinov2: {source: viper, target: cityscapes, label_space: viper15, size: [512, 1024], published: viper_cityscapes_resnet101}
 
 data_sets:
   viper: {kind: viper}   # train/img/, train/cls/
   cityscapes: {kind: cityscapes}   # leftImg8bit_sequence/, gtFine/
 
-optical_flow:                # the optical flow estimator for each data set
-  viper: {estimator: dis, preset: medium, spans: [1], size: [512, 1024]}
-  cityscapes: {estimator: dis, preset: medium, spans: [1], size: [512, 1024]}
+optical_flow:
+  viper: {estimator: raft, preset: large, spans: [1], max_gap: 0.25}
+  cityscapes: {estimator: raft, preset: large, spans: [1, 2]}
 
 networks:
-  dinov2_detail:
-    kind: detailed_vit
-    encoder: vit_base_patch14_dinov2
-    trained_blocks: 6
-    pretraining:
-      method: &on_source
-        name: supervised
-        rare_classes: {temperature: 0.1, uniform: 0.5}
-        class_balance: 0.25
-        aux_weight: 0.5
-        dice_weight: 1.0
-        geometric: {scale: [0.9, 1.4]}
-        photometric: &source_colors {brightness: 0.5, contrast: 0.5, saturation: 0.6, gamma: 0.5, noise: 0.02, blur_sigma: [0.3, 1.2]}
-      training: &detail_training
-        steps: 10000
-        batch: 4
-        crop: [512, 512]
-        balanced_crop: true
-        keep_aspect: true
-        precision: fastest
-        optimizer: &muon {name: muon, lr: 2.0e-3, encoder_multiplier: 0.005, head_multiplier: 1.0, frozen_stride: 0, warmup: 150, clip_norm: 0.0}
-  lite0:
-    kind: deeplab
-    encoder: tf_efficientnet_lite0
+  dinov2_base:
+    preset: dinov2_base_tuned
+    pretraining: {training: {crop: &crop [448, 448]}}
+  resnet101_deep:      # with STCL's head
+    kind: deeplab_v2
+    head: layer7
     pretrained: true
-    output_stride: 16
-    channels: 96
+    align_corners: true
+    pretraining:   # source only: both losses, no augmentation, no color transfer from the target
+      method:
+        name: supervised
+        domain: source
+        geometric: &still {flip: 0.0, scale: [1.0, 1.0]}
+        photometric: &plain {probability: 0.0, grayscale: 0.0, blur: 0.0, noise: 0.0}
+        class_balance: 0.0
+        aux_weight: 0.1
+      training:
+        steps: 40000
+        batch: 1
+        optimizer: {name: sgd, lr: 3.0e-4, head_multiplier: 3.3333, weight_decay: 5.0e-4, warmup: 0, power: 0.9, horizon: 250000, head_schedule: constant}
+    adaptation: {}     # its recipes train like that too
 
-teachers:              # teachers write pseudo-labels for the target before a recipe is trained
+teachers:
   dinov2:
-    preset: dinov2     # a head on a frozen DINOv2, which is trained on the source and adapts to the target
-    encoder: dinov2-large   # this and the next five keys: the budget of a GPU
+    preset: dinov2_names
     size: [512, 1024]
-    source_frames: 1000
+    source_frames: 400
     frames: 300
-    label_every: 3     # the last frame of every snippet; optical flow labels the two before it
-    head: {source_steps: 3000, target_steps: 400, patches: 192000}
+    label_every: 3     # the last frame of every snippet
+    head: {source_steps: 2000, target_steps: 400, patches: 192000}
+    propagate: null    # as far as the optical flow carries the labels
+    rules: {patch_weight: 1.0}
+    vote:
+      candidates: [teacher, refined_teacher, recolored]
+      students:
+        recolored: {method: {name: mean_teacher, new_head: false, recolor: 0.5}}
+      scored_frames: 40
+      prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
+      dispute: 1.0
 
-pretraining:           # trains the source model on the augmented source; the report lists it as source_only
-  method: {name: supervised, domain: source}
-  training:
-    steps: 10000
-    batch: 8
-    optimizer: {name: adamw, lr: 1.0e-3, head_multiplier: 4.0, weight_decay: 0.01, warmup: 20}
-
-adaptation:            # default training settings, which each recipe below may override
-  steps: 10000
-  batch: 4
-  optimizer: {name: adamw, lr: 6.0e-4, head_multiplier: 4.0, weight_decay: 0.01, warmup: 20}
+pretraining: {}
+adaptation: {}
 
 recipes:
-  source_only:
-    network: lite0
-    method: {name: supervised, domain: source}
-    training: {steps: 0}
-  detail_stcl:         # STCL on the teacher's pseudo-labels, with clips and optical flow of both domains mixed
-    network: dinov2_detail
-    temporal: fusion   # both domains are videos, and the published results use two frames
-    steady: true
+  control:
+    preset: tuned_source
+    network: dinov2_base
+    training: {steps: 8000, batch: 8, crop: *crop, optimizer: {warmup: 150}}
+  adapted: {preset: base_mean_teacher, network: dinov2_base, training: {crop: *crop}, control: control}
+  tps_deep:            # stcl starts from it
+    network: resnet101_deep
+    temporal: {kind: fusion, validity: false}
+    method:
+      name: tps
+      target_weight: 0.1   # lambda_T
+      labels: {labeler: self, over_optical_flow: warped, fill: none, mirror: 0.5, mirror_warp: legacy, weighting: none}
+      teacher: &student {deploy: student}
+      batch_norm: &moving {statistics: moving}
+      class_balance: 0.0
+      aux_weight: 0.1
+      color_transfer_probability: 1.0
+      source_geometric: *still
+      target_geometric: {flip: 0.0, scale: [0.8, 1.19]}
+      source_photometric: *plain
+      target_photometric:
+        probability: 0.8
+        brightness: 0.8
+        contrast: 0.8
+        saturation: 0.8
+        hue: 0.2
+        gamma: 0.0
+        grayscale: 0.2
+        blur: 0.6
+        blur_sigma: [5.0, 9.0]   # published: one of 5, 7, 9
+        noise: 0.0
+
+continued:
+  stcl:
+    start: tps_deep
+    network: resnet101_deep
     method:
       name: stcl
-      teacher: {kind: pseudo_labels, name: dinov2, class_balance: 0.25, deploy: student}
-      labels: {weighting: none}
-      self_training: 1.0 # every step trains on the unmixed target,
-      alternate: true    # and on one of the two mixed domains in turn
-      source_weight: 0.0
-      rare_classes: {temperature: 0.1, uniform: 0.5}
-      class_balance: 0.25
-      aux_weight: 0.5
-      dice_weight: 1.0
-      mixing: {directions: [S->S, S->T], long_tail: 0}
-      feature_blend: {level: "off"}
-      alignment: {kind: mmd, spans: [1]}
-      color_transfer_probability: 0.0
-      augment: by_domain
-      source_geometric: {scale: [0.9, 1.4]}
-      source_photometric: *source_colors
-      mix_photometric: {brightness: 0.2, contrast: 0.2, saturation: 0.2, hue: 0.02, gamma: 0.1, grayscale: 0.0, blur: 0.0, noise: 0.0}
-      batch_norm: &fixed {statistics: source, student: fixed}
-    training:
-      <<: *detail_training
-      optimizer: &slower {<<: *muon, lr: 1.0e-3, encoder_multiplier: 0.01}
-  detail_source:       # its control: as many further steps on the source alone
-    network: dinov2_detail
-    temporal: fusion
-    steady: true
-    method: {<<: *on_source, batch_norm: *fixed}
-    training: {<<: *detail_training, optimizer: {<<: *slower, warmup: 10}, seed_offset: 1000}   # other crops than those of the pretraining
-  dinov2_stcl:         # the same for lite0
-    preset: dinov2_stcl   # its settings are in crossfade/pipeline/config/presets.yaml; keys written here override them
-    network: lite0
-    temporal: fusion
-    method:
-      guards: {start_share: 0.1}   # the source model's weight in the final interpolation; small, because a long training moves far from it
-    training: {steps: 10000, batch: 4}   # the budget of the oracle
-  oracle:
-    network: lite0
-    method: {name: supervised, domain: target}
-
-continued: {}          # recipes that start from another recipe's model, which they name as `start`
+      target_weight: 0.2   # lambda_T
+      self_training: 1.0
+      labels: {labeler: frozen_then_self, switch: 0.2, over_optical_flow: warped, fill: none, mirror: 0.5, mirror_warp: legacy, conf_previous: raw_logit, threshold: 0.9, weighting: none}
+      teacher: *student
+      batch_norm: *moving
+      mixing:
+        templates: previous
+        source_classes: 2
+        tail_always: true
+        tail_classes: [fence, traffic light, traffic sign, terrain, motorcycle, bicycle]
+        long_tail: 3
+        tail_min_pixels: 6
+        tail_class_pixels: {bicycle: 101}
+        target_threshold: 0.9
+        optical_flow_mask: previous
+        check_origin: false
+        tail_mask: sum
+      feature_blend: {level: last, weight: 0.3, mask: current, start: 0.2}
+      alignment: {kind: mmd, weight: 0.01, spans: [1, 2], centroid_weights: equal, absent: zeros}
+      class_balance: 0.0
+      aux_weight: 0.1
+      color_transfer_probability: 1.0
+      augment: legacy_wrap
+      source_geometric: *still
+      target_geometric: *still
+      source_photometric: *plain
+      mix_photometric: *plain   # published: none for VIPER

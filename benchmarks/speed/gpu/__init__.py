@@ -1,0 +1,1 @@
+"""What `make gpu` runs: the `checks` of a `project` on rendered data, which `watch` measures."""
