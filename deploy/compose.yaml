@@ -86,7 +86,7 @@ services:
     image: crossfade:${TORCH:-cuda}
     build: {context: .., dockerfile: deploy/Dockerfile, args: {TORCH: "${TORCH:-cu130}"}}
     gpus: all        # needs the NVIDIA Container Toolkit; on a machine without a GPU, delete this line and set TORCH=cpu
-    shm_size: 8gb    # data loader workers pass batches through shared memory, of which Docker gives only 64 MB
+    shm_size: 8gb    # several GPUs exchange gradients through shared memory, of which Docker gives only 64 MB
     depends_on: {prefect: {condition: service_healthy}, mlflow: {condition: service_started}}
     environment:
       <<: *store

@@ -36,7 +36,7 @@ spec:
                 requests: {cpu: "8", memory: 32Gi, nvidia.com/gpu: "1"}
               volumeMounts:
                 - {name: project, mountPath: /project}
-                - {name: memory, mountPath: /dev/shm}   # data loading processes pass frames through it
+                - {name: memory, mountPath: /dev/shm}   # Ray's objects and the gradients of several GPUs pass through it
           volumes:
             - {name: project, persistentVolumeClaim: {claimName: crossfade}}
             - {name: memory, emptyDir: {medium: Memory, sizeLimit: 8Gi}}

@@ -98,7 +98,7 @@ def message_for(error: Exception) -> str | None:
     if kind == "BrokenProcessPool" or (kind == "RuntimeError" and _KILLED.search(text)):
         return (
             "a worker process was killed, most often because memory ran out: lower CROSSFADE_WORKERS (0 uses no worker "
-            "processes), or give the job more memory (in a container also /dev/shm: --shm-size)"
+            "processes), or give the job more memory"
         )
     if isinstance(error, MemoryError) or kind == "OutOfMemoryError" or _NO_MEMORY.search(text):
         requested = _REQUESTED.search(text)

@@ -49,8 +49,7 @@ class Restyled(Domain):
     A shrunk frame is tiled. A crop then shows more of the scene, which a zoom after the crop cannot do.
 
     Attributes:
-        templates: samples (h, w, 3) uint8 of the pixels of target frames. As tensors, they would reach the data loaders
-            through shared memory, with an open file each.
+        templates: samples (h, w, 3) uint8 of the pixels of target frames.
     """
 
     templates: Sequence[np.ndarray] = ()

@@ -31,7 +31,7 @@ REPRO = (sys.executable, "-m", REPRO_MODULE)
 """The command that runs `dvc repro` for one stage, whose name must be appended."""
 
 LOADER_GIB = 0.5
-"""The memory of the data loader process that a further core runs."""
+"""The memory of what a further core reads or renders."""
 
 _DVC_API_LOCK = threading.Lock()
 """Serializes calls of DVC's Python API, which is not thread-safe."""
