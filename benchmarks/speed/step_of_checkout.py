@@ -23,6 +23,7 @@ from torch.overrides import TorchFunctionMode, _pop_mode_temporarily
 import crossfade as cf
 from crossfade.cli.command import collect_garbage_rarely, keep_freed_memory
 from crossfade.models.factory import build_video_network
+from crossfade.pipeline.prepare import prepare_pair
 from crossfade.training.config import Runtime
 from crossfade.training.domains import Domains
 
@@ -60,14 +61,14 @@ class Launches(TorchFunctionMode):
 
 def measure(folder: Path) -> dict[str, str]:
     """Train the default recipe, and describe its steps."""
-    (folder / "dvc.yaml").unlink()  # so that opening the pair prepares it
     raw = yaml.safe_load((folder / "params.yaml").read_text("utf-8"))
     raw["networks"]["dinov2_base"] |= {"encoder": "test_vit", "pretrained": False, "channels": 16, "start": None}
     for each in raw["data_sets"].values():
         each["frames"] = FRAMES
     (folder / "params.yaml").write_text(yaml.safe_dump(raw, sort_keys=False), "utf-8")
     params = sys.modules[cf.DomainPair.__module__].read_params(folder / "params.yaml")
-    pair, device = cf.DomainPair.open(cf.Workspace(folder), "own"), simulated_gpu.install()
+    prepare_pair(cf.Workspace(folder), params, "own")
+    pair, device = cf.DomainPair.open(cf.Workspace(folder), "own", params), simulated_gpu.install()
     name = next(name for name in params.recipes if params.recipe(name).method.has_pseudo_labels)
     network = build_video_network(params.networks["dinov2_base"].model, len(pair.classes))
     method = cf.build_method(params.recipe(name).method, network, pair.classes)

@@ -12,7 +12,6 @@ import torch
 
 from benchmarks.speed.gpu import __main__ as program
 from benchmarks.speed.gpu import checks, project, watch
-from crossfade.core.errors import UserError
 from crossfade.methods import METHODS
 from crossfade.pipeline.config.schema import check_params
 
@@ -53,11 +52,7 @@ def test_the_flow_names_the_package_that_it_lacks(monkeypatch):
 
 
 def test_a_gpu_gets_its_full_sizes_and_random_weights_for_those_that_are_missing(monkeypatch):
-    def missing(*_):
-        raise UserError("it cannot be downloaded")
-
-    monkeypatch.setattr(project, "build_video_network", missing)
-    monkeypatch.setattr(type(project.SAM), "folder", missing)
+    monkeypatch.setattr(project, "cached_files", lambda *_: None)
     text, random = project.params_text(project.FULL)
     params = check_params(text)
     assert (len(random), params.training_of("adapted").crop, params.teachers["dinov2"].pretrained) == (

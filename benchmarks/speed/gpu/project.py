@@ -6,13 +6,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from crossfade.core.errors import UserError
 from crossfade.core.yaml_files import dump, parse
-from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame.encoder_weights import HUB
 from crossfade.models.frozen.encoder import ENCODERS
+from crossfade.models.hub import cached_files
 from crossfade.pipeline.config.experiments import experiment_text
 from crossfade.pipeline.config.presets import merged
 from crossfade.teachers.names.siglip import SIGLIP
+from crossfade.teachers.published import WEIGHTS, Helper
 from crossfade.teachers.regions.sam import SAM
 
 PAIR, NETWORK = "street", "dinov2_base"
@@ -60,11 +61,11 @@ def params_text(scale: Scale) -> tuple[str, list[str]]:
     teacher = merged(params["teachers"]["dinov2"], shorter | {"head": head, **scale.encoders["teacher"]})
     missing = []
     for name, entry in (("dinov2-base", network), ("dinov2-small", teacher)):
-        if not entry.get("pretrained", True) or not _has_encoder(ENCODERS[name]):
+        if not entry.get("pretrained", True) or not cached_files(HUB[ENCODERS[name]].repository, [WEIGHTS]):
             entry["pretrained"] = False
             missing.append(name)
     for helper in (SIGLIP, SAM):
-        if scale is TOY or not _has_helper(helper):
+        if scale is TOY or not all(cached_files(each.repository, helper.files) for each in helper.models.values()):
             teacher[helper.option] = str(_tiny(helper))
             missing.append(f"a tiny {helper.title}")
     sections = params | {
@@ -79,23 +80,7 @@ def params_text(scale: Scale) -> tuple[str, list[str]]:
     return dump(sections, sort_keys=False), missing
 
 
-def _has_encoder(name: str) -> bool:
-    try:
-        build_video_network(VideoNetworkConfig.model_validate({"frame": {"kind": "frozen_vit", "encoder": name}}), 2)
-    except UserError:
-        return False
-    return True
-
-
-def _has_helper(helper: Any) -> bool:
-    try:
-        helper.folder(next(iter(helper.models)), Path())
-    except UserError:
-        return False
-    return True
-
-
-def _tiny(helper: Any) -> Path:
+def _tiny(helper: Helper) -> Path:
     """Return the folder of the random model that stands in for SigLIP or SAM in the tests."""
     sys.path.append(str(TESTS))
     from helpers.tiny_sam import tiny_sam
