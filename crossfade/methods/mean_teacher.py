@@ -14,7 +14,7 @@ shapes that read no value back, so each phase compiles as one graph.
 import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import Any, Literal, NamedTuple, final
+from typing import Any, Literal, NamedTuple, Self, final
 
 import numpy as np
 import torch
@@ -159,6 +159,11 @@ class MeanTeacher(Method):
         """Ask for single frames; some may lack stored pseudo-labels if the averaged network can label them."""
         share = 1.0 if self._anchor >= 0.5 else STORED_FRAMES
         return None if self.config.is_source_only else ClipNeeds(labeled_share=share)
+
+    def to(self, device: torch.device | str) -> Self:
+        """See Method. A training begins with this, and its optimizer needs the weights that a stopped one has held."""
+        self._release()
+        return super().to(device)
 
     def compile(self, **options: Any) -> None:
         """See Method."""

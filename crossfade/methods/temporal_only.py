@@ -49,7 +49,7 @@ class TemporalOnly(Method):
 
     @cached_property
     def _outputs(self) -> "CachedOutputs":
-        return CachedOutputs(self.network)  # at the first step, when the network has its weights and its device
+        return CachedOutputs(self.network, self.cache)  # at the first step, when it has its weights and its device
 
     @property
     def target_needs(self) -> ClipNeeds | None:
@@ -71,11 +71,13 @@ class TemporalOnly(Method):
 class CachedOutputs:
     """The logits and the embedding of a network's frozen frame model, computed once for each frame."""
 
-    def __init__(self, network: VideoNetwork) -> None:
-        """Keep them in a temporary folder, or in the one that `CROSSFADE_FEATURES` names."""
+    def __init__(self, network: VideoNetwork, folder: Path | None = None) -> None:
+        """Keep them in a project's cache of features. Without one, they go into a temporary folder."""
         self._frame, self._model = network.frame, frozen_vit(network)
-        self._folder = TemporaryDirectory()
-        self._features = FeatureCache(self._model, Path(self._folder.name), Precision.fastest(self._model.mean.device))
+        if folder is None:
+            self._temporary = TemporaryDirectory()
+            folder = Path(self._temporary.name)
+        self._features = FeatureCache(self._model, folder, Precision.fastest(self._model.mean.device))
         self._key = f"outputs {module_hash(network.frame)} {getattr(network.frame, 'merged', None)}"
 
     def __call__(self, frames: Tensor) -> FrameOutput:

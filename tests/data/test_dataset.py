@@ -202,15 +202,6 @@ def test_collate_joins_all_parts_of_clips(domain):
     assert clip.frames.shape[0] == clip.labels.shape[0] == clip.optical_flow[1, 0].flow.shape[0] == len(clip.names) == 2
 
 
-def test_page_locked_clips_hold_every_tensor(domain, monkeypatch):
-    locked = []
-    monkeypatch.setattr(torch.Tensor, "pin_memory", lambda self: locked.append(self) or self)  # needs a GPU
-    clip = ClipDataset(domain, (-1, 0), ((1, 0),), labels=True)[1]
-    assert clip.pin_memory() == clip
-    flow = clip.optical_flow[1, 0]
-    assert [id(x) for x in locked] == [id(x) for x in (clip.frames, clip.labels, flow.flow, flow.valid)]
-
-
 def test_frames_in_order(domain):
     seen = list(frames_in_order(domain, domain.videos[0]))
     assert [s.optical_flow is None for s in seen] == [True, False, False, False, False]

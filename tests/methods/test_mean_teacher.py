@@ -173,4 +173,5 @@ def test_a_training_that_diverges_stops_and_its_last_checkpoint_resumes_exactly(
     with pytest.raises(UserError, match="not finite at step 4"):
         trainer.fit(diverging, domains, 0, tmp_path / "checkpoints")
     assert trainer.fit(resumed, domains, 0, tmp_path / "checkpoints") == 2
+    assert diverging.to("cpu").network.frame.coarse.encoder.blocks[0].attn.qkv.weight.requires_grad
     assert module_hash(resumed.deployed()) == module_hash(whole.deployed()) != module_hash(whole.network)
