@@ -1,10 +1,10 @@
-"""The timing of the route from init to export, with a checkout whose commands only pretend."""
+"""The timing of the route from init to the scores, with a checkout whose commands only pretend."""
 
 import numpy as np
 import pytest
 
 from benchmarks.domain_sets import LabeledSet
-from benchmarks.speed.route import EXPORT, INIT, measure
+from benchmarks.speed.route import INIT, measure
 from crossfade.cli.main import verb_parser
 from crossfade.core.errors import UserError
 from crossfade.core.files import write_png
@@ -37,15 +37,14 @@ def checkout(folder, repro):
     return folder
 
 
-def test_its_commands_exist():
-    for words in (INIT, EXPORT):
-        verb, *arguments = words.split()
-        assert verb_parser(verb).parse_args(arguments)
+def test_its_command_exists():
+    verb, *arguments = INIT.split()
+    assert verb_parser(verb).parse_args(arguments)
 
 
 def test_stages_of_one_kind_are_timed_together_and_only_the_second_half_has_labels(tmp_path, frames):
     result = measure(frames, frames, checkout(tmp_path / "checkout", REPRO), tmp_path / "route")
-    assert [*result["seconds"]] == ["init", "DVC's start", "download", "adapt", "export"]
+    assert [*result["seconds"]] == ["init", "DVC's start", "download", "adapt"]
     assert result["scores"] == {"control": {"miou": 0.5}, "distilled": {"miou": 0.5}}
     assert sorted(file.name for file in (tmp_path / "route/annotations/clip").iterdir()) == ["2.png", "3.png"]
 

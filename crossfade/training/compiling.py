@@ -1,6 +1,8 @@
 """Decides whether the steps of a training are compiled."""
 
 import logging
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import cache
 
 import torch
@@ -15,14 +17,25 @@ LONG_TRAINING = 2000
 _log = logging.getLogger(__name__)
 
 
-def compile_if_worthwhile(method: Method, config: TrainingConfig, device: torch.device, wanted: bool | None) -> None:
-    """Compile a method if that is `wanted`, or by default for a long training on CUDA whose steps are one graph."""
-    if wanted is None:
-        is_long = config.steps * config.accumulate >= LONG_TRAINING
-        wanted = device.type == "cuda" and method.one_graph and is_long and not config.deterministic and _works(device)
-    if wanted:
-        torch.compiler.reset()  # the graphs of earlier trainings would count toward torch's limit for each function
-        method.compile()
+@contextmanager
+def compiled(method: Method, config: TrainingConfig, device: torch.device, wanted: bool | None) -> Iterator[None]:
+    """Compile a method's steps for a `with` block, if `wanted`; None: for a long training on CUDA that is one graph.
+
+    What nobody has asked for must not end a training, so it takes plain steps wherever the compiler fails.
+    """
+    is_long = config.steps * config.accumulate >= LONG_TRAINING
+    suits = device.type == "cuda" and method.one_graph and is_long and not config.deterministic
+    if not (suits and _works(device) if wanted is None else wanted):
+        yield
+        return
+    from torch._dynamo import config as dynamo  # imported here because it takes a while to load
+    from torch._functorch import config as functorch
+
+    torch.compiler.reset()  # the graphs of earlier trainings would count toward torch's limit for each function
+    method.compile()
+    # The backward graph is compiled with the forward one, because later its errors could not be suppressed.
+    with dynamo.patch(suppress_errors=not wanted), functorch.patch(force_non_lazy_backward_lowering=True):
+        yield
 
 
 @cache

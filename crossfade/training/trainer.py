@@ -27,7 +27,7 @@ from crossfade.data.transforms.crop import Windows
 from crossfade.methods.base import Method, Schedule, StepOutput
 from crossfade.models.frozen.precision import FastestProducts, Precision
 from crossfade.training.checkpoint import Checkpoints, open_checkpoints, training_inputs
-from crossfade.training.compiling import compile_if_worthwhile
+from crossfade.training.compiling import compiled
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.determinism import check_deterministic
 from crossfade.training.distributed import average_over_processes, make_accelerator
@@ -190,7 +190,6 @@ class _Training:
             source, target = (side and next(side.cropped(0))[0] for side in (self.source, self.target))
             with self._autocast():
                 check_deterministic(self.method, self.total, source, target)
-        compile_if_worthwhile(self.method, self.config, self.accelerator.device, self.runtime.compile)
         first = self._resume()
         if first == 0:
             self._run_once(self.method.prepare, number=1)
@@ -199,7 +198,11 @@ class _Training:
         sources = self.source.cropped(position, weights) if self.source and reads else iter(())
         targets = self.target.cropped(position) if self.target and reads else iter(())
         points = SavePoints(self.runtime.checkpoint_every, self.accelerator)
-        with points, StepProgress(self.runtime.title, first, self.total, self.is_main) as progress:
+        with (
+            compiled(self.method, self.config, self.accelerator.device, self.runtime.compile),
+            points,
+            StepProgress(self.runtime.title, first, self.total, self.is_main) as progress,
+        ):
             for step in range(first, self.total):
                 if self.method.finished:
                     break

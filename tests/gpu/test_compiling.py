@@ -1,11 +1,14 @@
 """Each phase of the default recipe is one graph, and a long training on CUDA is compiled without being asked."""
 
+from contextlib import nullcontext
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 import torch
 from helpers.toy_video import CLASSES, video_on_disk
+from torch._dynamo.backends.common import aot_autograd
+from torch._functorch.compilers import nop
 
 from crossfade.methods import build_method, method_config
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
@@ -47,8 +50,8 @@ def is_compiled(device="cuda", wanted=None, one_graph=True, **training):
     calls = []
     method = SimpleNamespace(one_graph=one_graph, compile=lambda: calls.append(1))
     config = TrainingConfig(**{"steps": compiling.LONG_TRAINING} | training)
-    compiling.compile_if_worthwhile(method, config, torch.device(device), wanted)
-    return bool(calls)
+    with compiling.compiled(method, config, torch.device(device), wanted):
+        return bool(calls)
 
 
 @pytest.mark.parametrize(
@@ -76,3 +79,20 @@ def test_a_machine_without_a_compiler_trains_all_the_same_and_says_why(monkeypat
     monkeypatch.setattr(compiling, "_works", compiling._works.__wrapped__)
     assert not is_compiled()
     assert "Failed to find C compiler" in caplog.text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("wanted", [None, True])
+def test_a_backward_graph_that_fails_to_compile_stops_only_who_has_asked_for_it(monkeypatch, wanted):
+    def broken(*_):
+        raise RuntimeError("no kernel")
+
+    monkeypatch.setattr(compiling, "_works", lambda _: True)
+    step = torch.compile(lambda x: x.square().sum(), backend=aot_autograd(fw_compiler=nop, bw_compiler=broken))
+    method, weights = SimpleNamespace(one_graph=True, compile=lambda: None), torch.ones(2, requires_grad=True)
+    with (
+        compiling.compiled(method, TrainingConfig(steps=compiling.LONG_TRAINING), torch.device("cuda"), wanted),
+        pytest.raises(RuntimeError, match="no kernel") if wanted else nullcontext(),
+    ):
+        step(weights).backward()
+    assert wanted or weights.grad.tolist() == [2, 2]

@@ -6,7 +6,6 @@ import shutil
 import subprocess
 import sys
 from dataclasses import replace
-from importlib import import_module
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -229,10 +228,6 @@ def test_a_gpu_with_the_budget_of_a_laptop_gets_a_warning(budget, monkeypatch, c
     for name in ("indexed_pair", "Run", "train_run"):
         monkeypatch.setattr(train, name, Mock())
     monkeypatch.setattr(train, "choose_device", torch.device)
-    flow = import_module("flows.benchmark")
-    for name in ("choose", "update_versions", "read_graph", "run_stages"):
-        monkeypatch.setattr(flow, name, Mock(return_value=None if name == "run_stages" else Mock()))
-    for device, options in (("cpu", {"gpus": 0}), ("cuda", {"on": "slurm:partition=gpu"})):
-        flow.benchmark.fn(**options)
+    for device in ("cpu", "cuda"):
         train.pretrain(Workspace(), read_params(), "own", "dinov2_small", 0, Runtime(device=device))
-        assert caplog.text.count("was planned for a laptop") == 2 * (device == "cuda" and budget == "laptop")
+        assert caplog.text.count("was planned for a laptop") == (device == "cuda" and budget == "laptop")
