@@ -29,7 +29,7 @@ COLUMNS = ["check", "seconds", "ms a step", "GiB", "GPU busy, %", "result"]
 
 def main(words: Sequence[str] | None = None) -> int:
     """Run the checks, print one table, and return 1 if any has failed."""
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser("gpu", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--minutes", type=float, default=10.0, help="no check is begun after these; default: 10")
     parser.add_argument("--device", help="default: the GPU, if there is one")
     parser.add_argument("--toy", action="store_true", help="check at toy size on a GPU too")

@@ -16,11 +16,11 @@ from crossfade.core.files import read_json, write_json, write_png
 from crossfade.data.dataset import Domain, frame_to_tensor
 from crossfade.data.label_space import OWN
 from crossfade.data.manifest import Manifest
-from crossfade.data.transforms import zoomed_crop
 from crossfade.evaluation.config import EvaluationConfig
 from crossfade.inference.together import last_labels, segment_places
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.media.video.reader import open_frames
+from crossfade.methods import mean_teacher
 from crossfade.models.checkpoint_io import published_tensors, save_model
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frozen.encoder import frozen_vit
@@ -216,10 +216,8 @@ def test_it_needs_a_source(place, capsys):
     ("words", "flips"), [(["left wire"], {0.0}), (["wire", "--no-flip"], {0.0}), (["left wire", "--flip"], {0.5})]
 )
 def test_no_training_flips_classes_that_have_a_side(place, monkeypatch, capsys, words, flips):
-    drawn, draw = set(), zoomed_crop.draw_placement
-    monkeypatch.setattr(
-        zoomed_crop, "draw_placement", lambda clip, config: drawn.add(config.flip) or draw(clip, config)
-    )
+    drawn, cut = set(), mean_teacher.zoomed_crops
+    monkeypatch.setattr(mean_teacher, "zoomed_crops", lambda clip, config: drawn.add(config.flip) or cut(clip, config))
     assert adapt(place, "--classes", "background", *words, out="sided") == 0
     assert drawn == flips
     assert ("left wire, so no frame is flipped" in capsys.readouterr().out) == (len(words) == 1)
