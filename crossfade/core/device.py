@@ -48,8 +48,8 @@ def choose_device(name: str | None = None) -> torch.device:
     except (RuntimeError, AssertionError, ImportError) as error:
         advice = _cuda_advice() if str(name).startswith("cuda") else "choose cpu, cuda, cuda:N or mps"
         raise UserError(f"torch finds no device '{name}' that it can use ({_reason(error)}): {advice}") from error
-    if device.type in ("cuda", "mps") and not _is_job():  # a pipeline would repeat it in every stage
-        _warn_once("crossfade is tested only on a simulated GPU: its speed, memory and accuracy here are unmeasured")
+    if device.type == "mps" and not _is_job():  # a pipeline would repeat it in every stage
+        _warn_once("crossfade has not been tested on Apple's GPU: its speed, memory and accuracy here are unmeasured")
     return device
 
 

@@ -14,9 +14,16 @@ from crossfade.data.dataset import VideoFrame
 from crossfade.inference.averaging import AnyStream
 from crossfade.inference.runner import frame_logits
 from crossfade.media.optical_flow.field import OpticalFlow
+from crossfade.models.temporal.base import NoMemory
+from crossfade.models.video_network import VideoNetwork
 
 MAX_PIXELS = 1 << 21
 """The pixels of a batch: four frames of 512 by 1024."""
+
+
+def is_worthwhile(network: VideoNetwork, device: torch.device | str) -> bool:
+    """Tell whether a network can read batches, and a device gains by them."""
+    return torch.device(device).type != "cpu" and isinstance(network.temporal, NoMemory)
 
 
 @final

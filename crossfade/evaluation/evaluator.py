@@ -20,7 +20,7 @@ from crossfade.core.threads import prefetched
 from crossfade.data.confusion import ConfusionMatrix
 from crossfade.data.dataset import STRETCHED, Domain, VideoFrame, fitted_size, frames_in_order, resize_labels, stretch
 from crossfade.data.manifest import Video, are_stills
-from crossfade.evaluation.batched import BatchedStream
+from crossfade.evaluation.batched import BatchedStream, is_worthwhile
 from crossfade.evaluation.config import scoring_of
 from crossfade.evaluation.frames import SAMPLED_FRAMES
 from crossfade.evaluation.metrics import METRICS, Metric, Motion, Sample
@@ -35,7 +35,6 @@ from crossfade.media.optical_flow.archive import OpticalFlowArchive, check_fits
 from crossfade.media.optical_flow.field import OpticalFlow
 from crossfade.media.video.sizes import usual_shape
 from crossfade.models.frame.base import resized_labels
-from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
 WARM_UP = 3
@@ -177,7 +176,7 @@ def _predict_samples(
     ]
     every: Iterator[VideoFrame] = chain.from_iterable(map(frames_in_order, domains, whole.videos))
     batched = None
-    if torch.device(device).type != "cpu" and isinstance(networks[0].temporal, NoMemory):
+    if is_worthwhile(networks[0], device):
         batched = BatchedStream(scoring_of(whole).stream(networks[0]), device)
         every = batched.ahead(prefetched(every, READ_AHEAD))
     for video, domain in zip(whole.videos, domains, strict=True):

@@ -142,10 +142,10 @@ def test_the_name_of_a_cpu_counts_its_threads(monkeypatch, threads, ending):
     assert device.device_name("cpu").endswith(ending)
 
 
-@pytest.mark.parametrize(("name", "is_stage", "times"), [("cuda", 0, 1), ("mps", 0, 1), ("cuda", 1, 0), ("cpu", 0, 0)])
-def test_a_command_says_once_that_gpus_are_untested(name, is_stage, times, monkeypatch, caplog):
+@pytest.mark.parametrize(("name", "is_stage", "times"), [("cuda", 0, 0), ("mps", 0, 1), ("mps", 1, 0), ("cpu", 0, 0)])
+def test_a_command_says_once_that_apples_gpu_is_untested(name, is_stage, times, monkeypatch, caplog):
     monkeypatch.setattr(torch, "ones", lambda *_, **__: torch.zeros(1))
     if is_stage:
         monkeypatch.setenv("DVC_STAGE", "adapt")
     assert choose_device(name) == choose_device(name)
-    assert caplog.text.count("tested only on a simulated GPU") == times
+    assert caplog.text.count("has not been tested on") == times

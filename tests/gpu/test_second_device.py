@@ -1,6 +1,6 @@
 """Training, evaluation, prediction and adaptation on a stand-in for a GPU; see helpers/on_second_device.py.
 
-`pytest tests/gpu/test_second_device.py -k waits -s` prints how often a step waits for the device and uploads to it.
+`pytest tests/gpu/test_second_device.py -k uploads -s` prints how often a step waits for the device and uploads to it.
 """
 
 import json
