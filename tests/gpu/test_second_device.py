@@ -74,8 +74,8 @@ def test_a_step_uploads_nothing_once_its_frames_are_held_and_only_the_bank_of_ra
             assert (waits, uploads) == (2 * 3, 3), (found["wait"], found["upload"])
             continue
         assert waits <= (CASES[name][1].name in ("stcl", "quadmix")), (name, found["wait"])
-        # mic draws its frames by their classes, so some come late.
-        assert not uploads or name == "mic", (name, found["upload"])
+        # These two do not draw each frame once in an epoch, so one comes late: four tensors in two steps.
+        assert uploads == 2 * (name in ("mic", "mean_teacher, renewing")), (name, found["upload"])
     assert trained.keys() == CASES.keys() - {"adabn"}
 
 
