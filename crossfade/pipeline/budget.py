@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 FOR_LAPTOPS = "dinov2_tuned"
 """The preset of the network that `crossfade init` plans with `--budget laptop`."""
 GPU_BYTES_IN_16_BITS, GPU_BYTES_IN_FLOAT32 = 12 * 10**9, 20 * 10**9
-"""The free memory for the budget `gpu`: the 8.7 GB of a training in bfloat16, and the frames that stay there."""
+"""The free memory for the budget `gpu`: a training takes 8.7 GB in bfloat16, and the rest is an estimate."""
 
 _log = logging.getLogger(__name__)
 

@@ -12,7 +12,7 @@ from crossfade.methods.base import Method
 from crossfade.training.config import TrainingConfig
 
 LONG_TRAINING = 2000
-"""The forward passes from which on compiling, which takes about a minute for each phase, saves more than it costs."""
+"""The forward passes from which on compiling is assumed to save more than it costs; that is not measured."""
 
 _log = logging.getLogger(__name__)
 

@@ -97,6 +97,14 @@ def trained():
     return result
 
 
+CROPS = {"crops", "crops_aux", "crops_dice"}
+OF_THE_DEFAULT = {
+    "control": CROPS,
+    "adapted": CROPS | {"whole_frames", "whole_frames_aux", "whole_frames_dice", "patches"},
+}
+"""The terms of the default recipe and of its control."""
+
+
 @pytest.mark.parametrize("experiment", EXPERIMENTS)
 def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
     """The same bits on one machine, and nearly the same on any other; an intended change takes a raised `TRAINING`."""
@@ -109,7 +117,9 @@ def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
             assert terms == PARTS.get(recipe, ALL), recipe
         elif recipe in ON_CAMVID.get(experiment, ()):
             assert terms == ON_CAMVID[experiment][recipe], recipe
-        elif experiment != "street_field" and not experiment.endswith("_dinov2") and known.keys() != STREET.keys():
+        elif recipe in OF_THE_DEFAULT:
+            assert terms == OF_THE_DEFAULT[recipe], recipe
+        elif experiment not in ("street_field", "street_dinov2") and known.keys() != STREET.keys():
             config = params.recipe(recipe).method
             beside = {"source", "source_aux"} if config.name == "self_training" and config.source_weight > 0 else set()
             expected_terms = (TERMS | (PANEL if experiment == "panel" else {}))[recipe]
