@@ -88,6 +88,7 @@ def index(options: argparse.Namespace) -> None:
     """Check both domains of a pair, and record their content."""
     from crossfade.pipeline.index import index_pair
 
+    restore_outputs()  # only presets or extensions may have changed
     print(*index_pair(Workspace(), options.pair, _params(options).pairs[options.pair]), sep="\n")
 
 

@@ -1,6 +1,6 @@
 """Index a domain pair: check both data sets, and write the hashes that later stages depend on."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -24,6 +24,12 @@ from crossfade.pipeline.versions import adaptation_versions, table_version
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 
 NO_COMMON_CLASS = "no pixel of '{}' has a class of label space '{}': check the ids of its labels, or list other classes"
+FOUND = "class_pixels", LEAKS, LEAKS_APART
+"""The keys of a record that come from reading the frames."""
+OF_CODE = "presets", "renumbering", "own_files"
+"""The keys of `adaptation_versions`, which no frame depends on."""
+
+Record = dict[str, Any]
 
 
 def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
@@ -32,8 +38,18 @@ def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
     Class statistics are recorded for the source only. The target's labels are checked for unknown ids, and nothing
     about them is recorded. Every frame and its optical flow are read, so that no training on a cluster fails late, and
     those that would leak into a score are left out. The first problem found raises a UserError.
+
+    If only presets or extensions have changed since the pair was indexed, what was found in its frames is kept.
     """
     space, domains = pair.space, _domains(workspace, pair)
+    records = _records(workspace, pair, domains)
+    if (known := _recorded(workspace, name)) and _differ_only_in_code(known, records):
+        _write(
+            workspace,
+            name,
+            [new | {k: old[k] for k in FOUND if k in old} for old, new in zip(known, records, strict=True)],
+        )
+        return [f"{name}: its data are as they were checked"]
     for domain in domains:
         check_files(domain.manifest)
         check_hashes(domain.manifest)
@@ -41,7 +57,7 @@ def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
     target = domains[-1].manifest
     guard = _guard(workspace, pair, target)
     trained = ((pair.source_split,), tuple(split for split in pair.adapt_on if split != pair.evaluate_on))
-    records, lines, counts = _records(workspace, pair, domains), [], []
+    lines, counts = [], []
     for record, domain, splits in zip(records[-len(domains) :], domains, trained[-len(domains) :], strict=True):
         left_out, said = _left_out(
             workspace, guard, domain.manifest.data_set, domain.manifest, splits, domain is not domains[-1]
@@ -67,21 +83,36 @@ def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
     _warn_of_unused_labels(workspace, pair.target, labeled)
     if target.labels != UNLABELED:
         space.table(target.labels)  # raises an error if the label space does not map these ids
-    source_record, target_record = records
-    with atomic_folder(workspace.side(name, SOURCE).parent) as temporary:
-        write_json(temporary / f"{SOURCE}.json", source_record | {"class_pixels": class_pixels}, checked=True)
-        write_json(temporary / f"{TARGET}.json", target_record, checked=True)
+    _write(workspace, name, [records[0] | {"class_pixels": class_pixels}, records[1]])
     return [*lines, f"{name}: {' → '.join(pair.data_sets)} checked, {len(space.classes)} classes ({space.name})"]
 
 
 def is_indexed(workspace: Workspace, name: str, pair: Pair) -> bool:
     """Return whether a pair's index matches its current data sets, splits and classes."""
+    known = _recorded(workspace, name)
+    return bool(known) and up_to_date(_without(known, FOUND), _records(workspace, pair, _domains(workspace, pair)))
+
+
+def _recorded(workspace: Workspace, name: str) -> list[Record]:
+    """Read the records of source and target; none if the pair is not indexed."""
     files = [workspace.side(name, side) for side in (SOURCE, TARGET)]
-    if not all(file.is_file() for file in files):
-        return False
-    found = "class_pixels", LEAKS, LEAKS_APART
-    recorded = [{key: value for key, value in read_json(file).items() if key not in found} for file in files]
-    return up_to_date(recorded, _records(workspace, pair, _domains(workspace, pair)))
+    return [*map(read_json, files)] if all(file.is_file() for file in files) else []
+
+
+def _write(workspace: Workspace, name: str, records: Sequence[Record]) -> None:
+    with atomic_folder(workspace.side(name, SOURCE).parent) as temporary:
+        for side, record in zip((SOURCE, TARGET), records, strict=True):
+            write_json(temporary / f"{side}.json", record, checked=True)
+
+
+def _without(records: Sequence[Record], keys: Collection[str]) -> list[Record]:
+    return [{key: value for key, value in record.items() if key not in keys} for record in records]
+
+
+def _differ_only_in_code(known: Sequence[Record], records: Sequence[Record]) -> bool:
+    """Compare records. The order of the target's splits counts, because it tells which one is scored."""
+    is_same_data = _without(known, FOUND + OF_CODE) == _without(records, OF_CODE)
+    return is_same_data and [*known[1]["splits"]] == [*records[1]["splits"]] and _without(known, FOUND) != records
 
 
 def _domains(workspace: Workspace, pair: Pair) -> list[Domain]:
@@ -151,7 +182,7 @@ def _left_out(
     return by_clip(leaks), [f"left out {count}, which would leak into the score; {both(*next(iter(leaks)))}"]
 
 
-def _records(workspace: Workspace, pair: Pair, domains: Sequence[Domain]) -> list[dict[str, Any]]:
+def _records(workspace: Workspace, pair: Pair, domains: Sequence[Domain]) -> list[Record]:
     """Build the index records of source and target, which identify their content by hashes."""
     records = []
     for domain in (None, *domains)[-2:]:

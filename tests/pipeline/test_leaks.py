@@ -139,3 +139,17 @@ def test_a_source_that_is_all_scored_is_refused():
     write_source(images=photos[:3])
     with pytest.raises(UserError, match="nothing is left of source's split 'train'"):
         opened("--target-labels", "truth")
+
+
+def test_an_index_keeps_what_it_has_found_when_only_the_code_changes(monkeypatch):
+    """Else an edited extension would put the guard before the finished models of an earlier release."""
+    frames = film(0, 54)
+    write_video("real/drive.mp4", frames)
+    write_png(Path("truth/drive_040.png"), IDS)
+    write_source()
+    before = opened("--target-labels", "truth").facts("source", "target")
+    assert before["target"]["leaks"]
+    monkeypatch.setattr("crossfade.pipeline.versions.PRESETS", 1000)
+    monkeypatch.setattr("crossfade.pipeline.index.Guard", None)
+    assert _indexed().facts("source", "target") == before
+    assert "presets 1000" in Path("mine/artifacts/pairs/own/target.json").read_text()
