@@ -254,7 +254,7 @@ def test_the_whole_graph(clone, request):
     assert changed(clone).isdisjoint(taught)
 
     # Another vote fits no teacher again.
-    edited["teachers"]["vit"]["vote"] = {"dispute": 0.5}
+    edited["teachers"]["vit"]["vote"] = {"time_decay": 0.5}
     write(clone, edited)
     fitted = (file := clone / "artifacts/pretrained/street/seed-0/vit.teacher/run.json").read_text()
     assert ran(python("dvc", "repro", "--single-item", "teach@street-vit-0")) == {"teach@street-vit-0"}

@@ -1,7 +1,8 @@
 """Version numbers of the code that produces results, and the test of whether a stored result is up to date.
 
 Increase a number in the same commit as a change that gives different results for the same inputs. DVC and `crossfade
-train` then rebuild whatever was made with the old number. Other edits leave the numbers alone.
+train` then rebuild whatever was made with the old number. Other edits leave the numbers alone, and so does
+retiring an option, because what was made with it stays valid.
 tests/core/test_versions.py fails if results have changed and their number has not.
 """
 

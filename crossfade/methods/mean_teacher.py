@@ -14,7 +14,7 @@ shapes that read no value back, so each phase compiles as one graph.
 import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import Any, Literal, NamedTuple, Self, final
+from typing import Annotated, Any, Literal, NamedTuple, Self, final
 
 import numpy as np
 import torch
@@ -53,7 +53,7 @@ class can sink just below the threshold at almost no cost, and vanish."""
 AVERAGED = 1 / 6
 """The share of the steps that the average of the weights spans, so that a longer training needs no other decay."""
 NEW_STATISTICS = 0.5
-"""The share of the steps in which the BatchNorm layers of a new head gather their statistics."""
+"""The share of a new head's steps in which its BatchNorm layers gather their statistics."""
 STORED_ALONE = 0.5
 """The share of the steps on crops before any renewal: the vote knows more than the student that they start from."""
 STORED_FRAMES = 0.75
@@ -70,8 +70,8 @@ class MeanTeacherConfig(MethodConfig):
             a class or a person's answers.
         whole_frames: The share of the steps, at the end, in which the encoder is frozen at its average, and the rest of
             a `detailed_vit` learns the stored pseudo-labels from the features of whole frames. It needs `keep_aspect`.
-        new_head: Whether the head starts from random weights. Its gradients would then distort the encoder (Kumar et
-            al., ICLR 2022), which therefore stays frozen.
+        new_head: The share of the steps, at the start, in which the encoder is frozen; true: all. The gradients of a
+            head with random weights would distort it (Kumar et al., ICLR 2022).
         recolor: The probability that a source frame gets the mean color and the contrast of a target frame.
         paste: The probability that classes of the source are pasted onto a crop of the target.
         geometric, target_geometric: Flip and zoom of each domain. With `keep_aspect`, the zoom comes before the crop.
@@ -85,7 +85,7 @@ class MeanTeacherConfig(MethodConfig):
     teacher: TeacherSource | None = None
     anchor: float | None = Field(default=None, ge=0.0, le=1.0)
     whole_frames: float = Field(default=0.0, ge=0.0, le=1.0)
-    new_head: bool = False
+    new_head: bool | Annotated[float, Field(ge=0.0, le=1.0)] = False
     recolor: float = Field(default=0.0, ge=0.0, le=1.0)
     paste: float = Field(default=0.5, ge=0.0, le=1.0)
     geometric: GeometricConfig = GeometricConfig(scale=(0.5, 1.5))
@@ -119,9 +119,10 @@ class MeanTeacherConfig(MethodConfig):
 
 
 class _Phase(NamedTuple):
-    """What a stretch of steps does: whether BatchNorm layers gather statistics, and how the target is learned."""
+    """What a stretch of steps does: whether BatchNorm layers gather statistics, and what learns from what."""
 
     gathers_statistics: bool
+    has_new_head: bool
     renews: bool
     on_whole_frames: bool
 
@@ -177,7 +178,8 @@ class MeanTeacher(Method):
         if step == first_whole:
             self.network.load_state_dict(self.average.state_dict())
         renews = self._anchor < 0.5 and STORED_ALONE * first_whole <= step < first_whole
-        phase = _Phase(p.new_head and step < NEW_STATISTICS * total, renews, step >= first_whole)
+        of_head = p.new_head * total
+        phase = _Phase(step < NEW_STATISTICS * of_head, step < of_head, renews, step >= first_whole)
         if phase != self._phase or not self.network.training:
             self._enter(phase)
         encoded = self._whole_frames.encoded(target) if target is not None and phase.on_whole_frames else None
@@ -190,7 +192,7 @@ class MeanTeacher(Method):
         self.network.train()
         for layer in () if phase.gathers_statistics else batch_norms(self.network):
             layer.eval()  # so that the weights settle on the statistics that are deployed, not on those of two crops
-        if self.config.new_head or phase.on_whole_frames:
+        if phase.has_new_head or phase.on_whole_frames:
             self._held = [each for each in self.network.frame.parameter_groups()["encoder"] if each.requires_grad]
         for each in self._held:
             each.requires_grad_(False)

@@ -82,7 +82,7 @@ def _label_by_vote(labeling: Labeling, config: VoteConfig, labeler: Labeler, fol
     written = write_labels(count_all, target, places, folder, "pseudo-labels")
     doubts = open_doubts(disputes, vote)
     summary = labeler.finish(written, folder, [draw_doubts(doubts, stored.read, written, chosen)] if doubts else [])
-    summary["notes"] += vote.notes(sum(share for *_, share in summary["classes"]))
+    summary["notes"] += vote.notes()
     summary["warnings"] = doubt_notes(doubts, labeling.pair.classes)
     summary["notes"] += summary["warnings"]
     summary["doubts"] = [[chosen[each.frame][0].name, chosen[each.frame][1], *each.point] for each in doubts]

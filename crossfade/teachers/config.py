@@ -134,12 +134,8 @@ class VoteConfig(Section):
         students: The trainings of those candidates that have a student of their own, by the candidates' names. An
             entry replaces the default of that name.
         scored_frames: The largest number of frames on which the scale consistency is measured.
-        dispute: A pixel stays unlabeled if the students give a rarer class this fraction of the winner's votes; 1: none
-            does. A model of the source overlooks a rare class more often than it invents one, so training on its own
-            labels would erode the class.
         min_likeness: From this likeness to its class on, a disputed region counts for the candidate that has found it,
             and below it against that one. The class's examples in the target have a mean likeness of 1.
-        sure_likeness: From this likeness on, a disputed region wins, whatever the weight of its candidate is.
         false_likeness: Below this likeness, regions become background even if all candidates agree on them, provided
             that they make up a tenth of what a candidate finds of their class.
         time_decay: In a clip, the votes of the next labeled frame count by this factor where optical flow tracks a
@@ -153,9 +149,7 @@ class VoteConfig(Section):
     )
     students: dict[str, StudentConfig] = STUDENTS
     scored_frames: PositiveInt = 8
-    dispute: float = Field(default=0.2, gt=0.0, le=1.0)
     min_likeness: float = 0.65
-    sure_likeness: float = 0.9
     false_likeness: float = Field(default=0.45, le=DISPUTED_LIKENESS)
     time_decay: float = Field(default=0.8, ge=0.0, le=1.0)
     prior_powers: tuple[Annotated[float, Field(ge=0.0, le=4.0)], ...] = Field(default=(0.0,), min_length=1)

@@ -138,10 +138,13 @@ def test_the_control_never_sees_the_target():
     assert built(**options).target_needs is None
 
 
-@pytest.mark.parametrize("learns", [False, True])
-def test_a_new_head_learns_alone(learns):
-    method = built(new_head=not learns)
-    sum(method.step(9, 10, clip(), None).terms.values()).backward()
+@pytest.mark.parametrize(
+    ("new_head", "step", "learns"), [(True, 9, False), (False, 0, True), (0.5, 4, False), (0.5, 5, True)]
+)
+def test_a_new_head_learns_alone(new_head, step, learns):
+    method = built(new_head=new_head)
+    method.step(0, 10, clip(), None)
+    sum(method.step(step, 10, clip(), None).terms.values()).backward()
     method.finish(None, None)
     weights = method.network.frame.coarse.encoder.blocks[0].attn.qkv.weight
     assert (weights.requires_grad, weights.grad is not None) == (True, learns)

@@ -115,7 +115,7 @@ def vote_on(pair: DomainPair, params: Params, seed: int, teacher: Teacher, conte
     regions = RegionJudge(held_out, places, predict, VOTE.candidates, embeddings_by(teacher, folder, context))
     disputes = regions.disputes(pair.source, MAX_HELD_OUT_FRAMES)
     vote = Vote.of(VOTE, predict, places, disputes, pair.class_pixels, held_out.size)
-    return lambda place: vote.winners(predict(place, False), place)
+    return lambda place: vote.labels(predict(place, False), place)
 
 
 def judge(

@@ -57,6 +57,8 @@ SECTIONS = {"network": "networks", "teacher": "teachers"} | dict.fromkeys(
 """The keys of a plan that can name a preset, each with the section of presets.yaml that has it."""
 SHOWN = ("steps", "batch", "crop", "frames", "source_frames")
 """The keys that are written even if a preset has their value, since `dvc exp run -S` needs a + for others."""
+TRAININGS = "pretraining", "adaptation"
+"""The keys of a network that hold for a given model too."""
 SOURCE_FRAMES_PER_TARGET = 25
 """So many frames of the user's source are indexed for each frame that the teacher labels."""
 DISTILLED_SCALE = 2 / 3
@@ -65,9 +67,8 @@ LONG_STEPS, LONG_START_SHARE = 1200, 0.25
 """From so many steps on, rendered streets keep a student from forgetting, so it keeps less of its first weights."""
 TITLE = f"""The experiment that crossfade has planned for your data; paths.yaml says where these are.
 #
-# `{ADAPTED}` is the default recipe. With a source, `{CONTROL}` learns from that alone, for as many steps as `{ADAPTED}`
-# and the student of its vote together, and so long does any other method train. Add seeds before you trust a small
-# difference.
+# `{ADAPTED}` is the default recipe. With a source, `{CONTROL}` learns from that alone for as many steps, and so long
+# does any other method train. Add seeds before you trust a small difference.
 # The sections `pretraining` and `adaptation` give networks and recipes whatever they and their presets do not state.
 # docs/params.md in crossfade's repository explains the keys and the presets"""
 
@@ -160,7 +161,7 @@ def _network(values: Values, given: Given) -> Values:
     if given.is_new:
         return network
     if given.start.student is None:
-        return {"start": START} | ({"pretraining": network["pretraining"]} if given.recipe == "source" else {})
+        return {"start": START} | {key: network[key] for key in TRAININGS if given.recipe == "source"}
     return {"start": values["street_model"]} | (network if given.recipe == "source" else {})
 
 
@@ -198,8 +199,9 @@ def _fit_steps(values: Values, given: Given) -> float:
         return factor
     steps = counted["steps"] = max(1, round(counted["steps"] * factor))
     if given.recipe == "source":
-        values["network"]["pretraining"]["training"]["steps"] = steps
-        shared = {key: counted[key] for key in ("batch", "crop")} | {"steps": 2 * steps}
+        values["network"]["pretraining"]["training"]["steps"] = 2 * steps
+        values["network"]["adaptation"]["steps"] = steps  # for a recipe that the user adds
+        shared = {key: counted[key] for key in ("steps", "batch", "crop")}
         shared["optimizer"] = {"warmup": counted["optimizer"]["warmup"]}
         values[CONTROL]["training"] = merged(values[CONTROL]["training"], shared)
         # Indexing more frames than the trainings draw would be in vain.

@@ -17,7 +17,10 @@ always:
 recipes:
   source:              # DINOv2 learns the user's source, votes beside the teacher, and then learns the target
     network_name: dinov2_small
-    network: {preset: dinov2_tuned}
+    network:           # the head learns alone for half of the steps, in which the rates fall to half
+      preset: dinov2_tuned
+      pretraining: {method: {new_head: 0.5}, training: {optimizer: {encoder_multiplier: 0.04}}}
+      adaptation: {optimizer: {encoder_multiplier: 0.02}}
     street_model: street-dinov2
     adapted: {preset: tuned_mean_teacher}
     control: {preset: tuned_source}
@@ -25,12 +28,9 @@ recipes:
       propagate: null  # as far as the optical flow carries them
       rules: {patch_weight: 1.0}   # where regions fail, the detail branch draws the outlines
       vote:
-        candidates: [teacher, refined_teacher, recolored]
-        students:      # the source model goes on as it was pretrained, but on recolored frames, and its encoder learns
-          recolored: {method: {name: mean_teacher, new_head: false, recolor: 0.5}}
+        candidates: [teacher, refined_teacher, source_model]
         scored_frames: 40   # with 8, the choice of frames can decide a close vote
         prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
-        dispute: 1.0
   names:               # a head on a frozen DINOv2 learns the teacher's pseudo-labels
     network: {kind: frozen_vit, encoder: vit_small_patch14_dinov2}
     street_model: street-dinov2

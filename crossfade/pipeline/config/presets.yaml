@@ -84,7 +84,7 @@ recipes:               # params.yaml adds the `network`
   dinov2_head:         # a head on a frozen transformer learns from the same pseudo-labels and the source, in seconds
     steady: true
     method: {name: frozen_head, teacher: {kind: pseudo_labels, name: dinov2}}
-  tuned_source:        # the control of the next one: its steps and the recolored student's, on the source alone
+  tuned_source:        # the control of the next one, on the source alone
     steady: true
     method: {<<: *averaged, new_head: false}
     training:
@@ -92,7 +92,7 @@ recipes:               # params.yaml adds the `network`
       steps: 480
       optimizer: {<<: [*later, *rates]}
       seed_offset: 1000
-  tuned_mean_teacher:  # `dinov2_tuned` goes on from the best student of the vote, and relabels its crops
+  tuned_mean_teacher:  # `dinov2_tuned` learns the pseudo-labels, and relabels its crops
     preset: tuned_source
     start_from: best_student
     method: {teacher: {kind: pseudo_labels, name: dinov2}, recolor: 0.5, whole_frames: 0.6}

@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.core.spacing import spread_evenly
-from crossfade.data.dataset import Domain, Place, resize_labels
+from crossfade.data.dataset import Domain, Place
 from crossfade.data.label_space import IGNORE
 from crossfade.models.frame.base import upsample
 from crossfade.teachers.config import VoteConfig
@@ -37,8 +37,6 @@ SHARPNESS = 6.0
 """A candidate's weight is 1 − its score to the minus this power."""
 MIN_WEIGHT = 0.03
 """A candidate with a smaller share of the vote is left out, unless it is the best one."""
-MIN_DECIDED = 0.5
-"""The share of decided pixels below which the user is warned. Students that have hardly trained dispute most."""
 CREDIBLE = 0.5
 """A candidate is credible with this fraction of the best one's weight, by its score or by a factor of it."""
 MAX_VOTES = 2**26
@@ -55,9 +53,9 @@ class Vote:
         size: (H, W) of the labels.
         labeled: the target with the true labels of a few frames, if there are any.
         factors: each one's "scale_consistency" and "region_score".
-        kept: the disputed regions that win whoever has found them, by the images of their frames.
+        confirmed: the regions that a person has confirmed, which win, by the images of their frames.
         powers: for each student, the power of the classes' shares by which its probabilities are weighed.
-        rejected: like `kept`, the regions whose votes go to the class `background`.
+        rejected: like `confirmed`, the regions whose votes go to the class `background`.
     """
 
     config: VoteConfig
@@ -66,7 +64,7 @@ class Vote:
     size: tuple[int, int]
     labeled: Domain | None = None
     factors: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
-    kept: Mapping[str, Sequence[Dispute]] = field(default_factory=dict)
+    confirmed: Mapping[str, Sequence[Dispute]] = field(default_factory=dict)
     powers: Mapping[str, float] = field(default_factory=dict)
     rejected: Mapping[str, Sequence[Dispute]] = field(default_factory=dict)
     background: int | None = None
@@ -100,11 +98,11 @@ class Vote:
         if labeled is not None:
             accuracy = scorers[1](predict, config.candidates)
             scores = {name: (scores[name] + accuracy[name]) / 2 for name in scores}
-        kept = _by_image((each for each in disputes.regions if (each.belief(config.sure_likeness) or 0) > 0.5), places)
-        rejected = _by_image(look_alikes, places)
+        confirmed = _by_image((each for each in disputes.regions if each.answer), places)
+        rejected, background = _by_image(look_alikes, places), disputes.background
         students = [name for name in config.candidates if not CANDIDATES[name].follows_teacher]
         powers = {name: best_power(predict, name, config.prior_powers, places, scorers) for name in students}
-        return cls(config, scores, class_pixels, size, labeled, factors, kept, powers, rejected, disputes.background)
+        return cls(config, scores, class_pixels, size, labeled, factors, confirmed, powers, rejected, background)
 
     @property
     def weights(self) -> dict[str, float]:
@@ -134,41 +132,35 @@ class Vote:
             return 1.0
         return min(1.0, sum(weight for name, weight in self.weights.items() if CANDIDATES[name].follows_teacher))
 
-    def winners(self, prediction: Prediction, place: Place) -> NDArray[np.uint8]:
-        """Return the class ids (H, W) with the most votes in one frame."""
-        votes, _ = self._count(prediction, self._ballots(prediction, place))
-        return class_ids(votes, self.size).to("cpu", torch.uint8).numpy()
-
     def label_all(self, predict: Predict, target: Domain, places: Sequence[Place]) -> Iterator[NDArray[np.uint8]]:
         """Yield the `labels` of some frames in their order, with votes that are averaged over time."""
         grid = grid_of(self.size)
-        length = max(1, MAX_VOTES // (2 * len(self.class_pixels) * math.prod(grid)))
+        length = max(1, MAX_VOTES // (len(self.class_pixels) * math.prod(grid)))
         for first in range(0, len(places), length):
             part = places[first : first + length]
-            ballots = [self._ballots(predict(place, False), place) for place in part]
-            averaged = averaged_over_time(ballots, target.at(grid), part, self.config.time_decay)
-            for place, own, mean in zip(part, ballots, averaged, strict=True):
-                # Other frames may end a dispute, but start none: an unlabeled rim lets a thing grow in training.
-                votes, alone = mean.chunk(2)
-                yield self.labels(predict(place, False), place, torch.cat([votes, alone.minimum(own.chunk(2)[1])]))
+            own = [self._votes(predict(place, False), place) for place in part]
+            averaged = averaged_over_time(own, target.at(grid), part, self.config.time_decay)
+            for place, votes in zip(part, averaged, strict=True):
+                yield self.labels(predict(place, False), place, votes)
 
-    def labels(self, prediction: Prediction, place: Place, ballots: Tensor | None = None) -> NDArray[np.uint8]:
-        """Return the class ids (H, W) with the most votes, 255 where they are disputed, and any true labels."""
-        votes, alone = self._count(prediction, self._ballots(prediction, place) if ballots is None else ballots)
-        pixels = torch.tensor(self.class_pixels, device=votes.device)
-        most, winners = votes.max(0)
-        # The students' doubt counts by their share: a teacher that is trusted more has to correct what they invent.
-        rivals = alone.sum(0).clamp(max=1) * (alone * (pixels[:, None, None] < pixels[winners])).amax(0)
-        disputed = winners.masked_fill(rivals <= self.config.dispute * most, IGNORE).cpu().numpy()
-        ids = class_ids(votes, self.size).to("cpu", torch.uint8).numpy()
-        ids = np.where(ids == resize_labels(disputed, self.size), np.uint8(IGNORE), ids)
+    def labels(self, prediction: Prediction, place: Place, votes: Tensor | None = None) -> NDArray[np.uint8]:
+        """Return the class ids (H, W) with the most votes, and any true labels.
+
+        The teacher alone decides on classes that the source lacks, and on what answers have changed.
+        """
+        votes, grid = self._votes(prediction, place) if votes is None else votes, grid_of(self.size)
+        taught = upsample(prediction.probabilities[TEACHER][None], grid)[0]
+        decided = (torch.tensor(self.class_pixels, device=votes.device) == 0)[taught.max(0).indices].float()
+        if prediction.answered is not None:
+            decided = decided.maximum(upsample(prediction.answered.to(votes.device)[None, None], grid)[0, 0])
+        ids = class_ids(votes.lerp(taught, decided), self.size).to("cpu", torch.uint8).numpy()
         if self.labeled is None or place[0].frames[place[1]].label is None:
             return ids
         truth = self.labeled.label_of(*place)
         return np.where(truth == IGNORE, ids, truth)
 
-    def notes(self, decided: float) -> list[str]:
-        """Say who writes the pseudo-labels, and warn if too small a share of the pixels is `decided`."""
+    def notes(self) -> list[str]:
+        """Say who writes the pseudo-labels."""
         how = "" if self.labeled is None else ", and their mIoU on your labeled frames"
         listed = ", ".join(
             f"{CANDIDATES[name].title} {100 * score:.0f} ({self.weights.get(name, 0):.0%})"
@@ -180,51 +172,32 @@ class Vote:
         ]
         if biased := [CANDIDATES[name].title for name in self.weights if self.powers.get(name)]:
             notes.append(f"The vote corrects a bias toward rare classes in {' and '.join(biased)}.")
-        if decided < MIN_DECIDED:
-            notes.append(
-                f"The candidates dispute {1 - decided:.0%} of the pixels, which stay unlabeled, so adapting can learn "
-                "little from the target: pretrain for more steps, or label a few frames."
-            )
         return notes
 
     def _shares(self, scores: Sequence[float]) -> Tensor:
         errors = (1 - torch.tensor(scores)).clamp(min=1e-3)
         return (-SHARPNESS * errors.log()).softmax(0)
 
-    def _ballots(self, prediction: Prediction, place: Place) -> Tensor:
-        """Return the votes (2 K, h, w) of all candidates, followed by those that do not follow the teacher."""
-        grid, image = grid_of(self.size), place[0].frames[place[1]].image
-        regions, rejected = self.kept.get(image, ()), self.rejected.get(image, ())
-        masks, device = prediction.masks(grid) if regions or rejected else {}, prediction.device
+    def _votes(self, prediction: Prediction, place: Place) -> Tensor:
+        """Return the weighted votes (K, h, w) of all candidates in one frame."""
+        grid, image, device = grid_of(self.size), place[0].frames[place[1]].image, prediction.device
+        confirmed, rejected = self.confirmed.get(image, ()), self.rejected.get(image, ())
+        masks = prediction.masks(grid) if confirmed or rejected else {}
 
-        def cast(name: str) -> Tensor:
-            own = calibrated(prediction.resized(name, grid), self.class_pixels, self.powers.get(name, 0.0))
-            if false := [each.mask(masks[name]) for each in rejected if each.candidate == name]:
-                background = torch.eye(len(own), device=device)[self.background][:, None, None]
-                return torch.where(torch.from_numpy(np.any(false, 0)).to(device), background, own)
-            return own
+        def inside(regions: Sequence[Dispute], name: str) -> Tensor:
+            own = [each.mask(masks[name]) for each in regions if each.candidate == name]
+            return torch.from_numpy(np.any(own, 0)).to(device)
 
-        votes, alone = ballots = torch.zeros(2, len(self.class_pixels), *grid, device=device)
+        votes = torch.zeros(len(self.class_pixels), *grid, device=device)
         for name, weight in self.weights.items():
-            (votes if CANDIDATES[name].follows_teacher else ballots).add_(weight * cast(name))
-        if regions:
-            found, finders = torch.zeros_like(votes), torch.zeros(grid, device=device)
-            for name, answer in dict.fromkeys((each.candidate, each.answer) for each in regions):
-                own = [each.mask(masks[name]) for each in regions if (each.candidate, each.answer) == (name, answer)]
-                finders += (inside := torch.from_numpy(np.any(own, 0)).to(device))
-                # Calibration must not remove what a person has confirmed.
-                found += inside * (prediction.resized(name, grid) if answer else cast(name))
-            votes, alone = torch.where(finders > 0, found / finders, votes), alone * (finders == 0)
-        return torch.cat([votes, alone])
-
-    def _count(self, prediction: Prediction, ballots: Tensor) -> tuple[Tensor, Tensor]:
-        """Split the ballots; the teacher alone decides on classes that the source lacks, and on answers."""
-        grid, (votes, alone) = grid_of(self.size), ballots.chunk(2)
-        taught = upsample(prediction.probabilities[TEACHER][None], grid)[0]
-        decided = (torch.tensor(self.class_pixels, device=votes.device) == 0)[taught.max(0).indices].float()
-        if prediction.answered is not None:
-            decided = decided.maximum(upsample(prediction.answered.to(votes.device)[None, None], grid)[0, 0])
-        return votes.lerp(taught, decided), alone * (1 - decided)
+            own = calibrated(prediction.resized(name, grid), self.class_pixels, self.powers.get(name, 0.0))
+            if any(each.candidate == name for each in rejected):
+                background = torch.eye(len(own), device=device)[self.background][:, None, None]
+                own = torch.where(inside(rejected, name), background, own)
+            votes += weight * own
+        for name in dict.fromkeys(each.candidate for each in confirmed):
+            votes = torch.where(inside(confirmed, name), prediction.resized(name, grid), votes)
+        return votes
 
 
 def _by_image(regions: Iterable[Dispute], places: Sequence[Place]) -> dict[str, list[Dispute]]:

@@ -93,7 +93,7 @@ def test_any_teacher_gets_the_vote_that_suits_the_student_unless_it_brings_one(t
         settings(classes=["reef", "fish"], source=True, teacher=each).teacher.vote
         for each in (None, teacher, FoundationOptions(vote=None))
     )
-    assert "recolored" in default.candidates
+    assert "source_model" in default.candidates
     assert (given, own) == (default, None)
 
 
@@ -223,6 +223,6 @@ def test_with_a_source_the_minutes_scale_all_trainings_and_a_gpu_trains_a_larger
         )
         for each in plans
     ]
-    assert found == [(80, 80, 160, 1000), (3840, 3840, 7680, 15_360), (4000, 4000, 8000, 64_000)]
+    assert found == [(80, 160, 80, 1000), (3840, 7680, 3840, 15_360), (4000, 8000, 4000, 64_000)]
     encoders = [each.network.arguments["encoder"] for each in plans[1:]]
     assert encoders == ["vit_small_patch14_dinov2", "vit_base_patch14_dinov2"]

@@ -227,8 +227,8 @@ def coarse(folder):
     return frozen_vit(cf.load_model(folder).network)
 
 
-def test_the_candidate_and_the_adaptation_change_the_encoder_and_the_memory_does_not(place):
-    steps = part("adapted", "pretrained"), part("adapted", "candidates") / "recolored", "adapted", MEMORY
+def test_the_control_and_the_adaptation_change_the_encoder_and_the_memory_does_not(place):
+    steps = part("adapted", "pretrained"), "adapted/models/source", "adapted", MEMORY
     *hashes, delivered = (module_hash(coarse(step).encoder) for step in steps)
     assert len({*hashes}) == 3
     assert delivered == hashes[-1]
@@ -251,10 +251,7 @@ def test_a_logged_model_leaves_out_only_an_encoder_that_is_frozen(place, blocks)
     assert bool(published_tensors(Path("saved"))) == (blocks == 0)
 
 
-@pytest.mark.parametrize("best", ["source_model", "recolored"])
-def test_the_recipe_starts_from_the_best_student_of_the_vote(place, best):
-    file, params = part("adapted", "labels") / "labels.json", read_params(Path("adapted/params.yaml"))
-    write_json(file, read_json(file) | {"best_student": best})
+def test_the_recipe_starts_from_the_source_model(place):
+    params, folder = read_params(Path("adapted/params.yaml")), part("adapted", "pretrained")
     run = Run.adaptation(indexed_pair(Workspace("adapted"), params, "own"), params, "adapted", 0)
-    folder = part("adapted", "candidates") / best if best == "recolored" else part("adapted", "pretrained")
     assert module_hash(run.start.network) == weights(folder)

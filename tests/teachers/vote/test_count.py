@@ -8,7 +8,6 @@ import torch
 from helpers.toy_video import scene, video_on_disk
 
 from crossfade.data.dataset import frame_to_tensor
-from crossfade.data.label_space import IGNORE
 from crossfade.data.views import Zoomed, zoomed_labels
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.detailed_vit import find_detailed
@@ -87,7 +86,7 @@ def domain(tmp_path):
 def test_whoever_misses_a_class_or_contradicts_itself_is_outvoted(domain, student, teacher):
     vote = judged(student, teacher, domain)
     assert (voted(vote, student, sure(teacher(2)), domain, 2) != scene(2)).sum() <= CORNERS
-    assert ("the source model 100" if student is right else "the teacher 100") in vote.notes(1.0)[0]
+    assert ("the source model 100" if student is right else "the teacher 100") in vote.notes()[0]
 
 
 @pytest.mark.parametrize(("student", "teacher"), [(right, too_large), (too_large, right)])
@@ -95,7 +94,7 @@ def test_labels_decide_between_two_steady_candidates(domain, tmp_path, student, 
     assert {PRETRAINED, TAUGHT} <= judged(student, teacher, domain).weights.keys()
     vote = judged(student, teacher, domain, video_on_disk(tmp_path / "labeled", frames=2))
     assert (voted(vote, student, sure(teacher(5)), domain, 5) != scene(5)).sum() <= CORNERS
-    assert "on your labeled frames" in vote.notes(1.0)[0]
+    assert "on your labeled frames" in vote.notes()[0]
 
 
 def test_steady_borders_do_not_hide_a_guessing_teacher_and_only_labels_speak_for_them(domain, tmp_path):
@@ -116,12 +115,6 @@ def test_a_labeled_frame_keeps_its_labels_and_the_vote_fills_their_gaps(domain, 
     labeled = video_on_disk(tmp_path / "labeled", frames=2)
     labels = voted(judged(blind, blind, domain, labeled), blind, sure(blind(1)), labeled, 1)
     assert np.array_equal(labels, scene(1))
-
-
-@pytest.mark.parametrize(("student", "teacher", "expected"), [(right, blind, IGNORE), (blind, right, BLUE)])
-def test_a_disputed_rare_class_is_never_taught_as_its_surroundings(domain, student, teacher, expected):
-    labels = voted({PRETRAINED: 0.79, TAUGHT: 0.8}, student, sure(teacher(0)), domain)
-    assert (labels[20, 8], labels[20, 30]) == (expected, GREEN)
 
 
 def test_a_teacher_with_two_thirds_of_the_vote_corrects_what_a_student_invents(domain):
@@ -163,11 +156,6 @@ def test_the_branch_draws_what_the_head_is_told_and_otherwise_what_the_network_p
     torch.testing.assert_close(student.predict(domain, place), own, atol=1e-3, rtol=0)
 
 
-@pytest.mark.parametrize("decided", [0.3, 0.9])
-def test_a_vote_that_leaves_most_pixels_unlabeled_gets_a_warning(domain, decided):
-    assert ("The candidates dispute 70%" in judged(right, right, domain).notes(decided)[-1]) == (decided < 0.5)
-
-
 def test_a_far_worse_candidate_does_not_vote():
     assert Vote(VoteConfig(), {TAUGHT: 0.5, PRETRAINED: 0.8}, PIXELS, (2, 2)).weights == {PRETRAINED: 1}
 
@@ -181,7 +169,7 @@ def test_stored_probabilities_give_the_same_vote(domain, tmp_path):
     assert np.array_equal(*(vote.labels(read(places[2]), places[2]) for read in (stored.read, live.predict)))
 
 
-def test_what_a_student_sees_in_one_frame_leaves_no_gap_in_the_next(domain):
+def test_what_a_student_sees_in_one_frame_alone_is_outvoted_by_the_next(domain):
     def flickering(k, zoomed=False):
         ids = scene(k)
         ids[24:, 36:] = BLUE if k == 0 else GREEN
@@ -189,7 +177,7 @@ def test_what_a_student_sees_in_one_frame_leaves_no_gap_in_the_next(domain):
 
     vote, places = Vote(CONFIG, {PRETRAINED: 0.9}, PIXELS, domain.size), [(domain.videos[0], k) for k in range(3)]
     labels = vote.label_all(predictor(flickering, right, domain).predict, domain, places)
-    assert [ids[27, 41] for ids in labels] == [IGNORE, GREEN, GREEN]
+    assert [ids[27, 41] for ids in labels] == [GREEN] * 3
 
 
 @pytest.mark.parametrize(
@@ -205,19 +193,19 @@ def test_a_doubtful_find_goes_if_it_is_unsteady_and_more_than_in_the_source(
         unsure = sure(right(place[1], zoomed)).lerp(sure(zoomed_labels(ids) if zoomed else ids), 0.65)
         return Prediction({TAUGHT: sure(blind(place[1], zoomed)), PRETRAINED: unsure})
 
-    config, pixels = VoteConfig(candidates=NAMES[::2], dispute=1.0, prior_powers=powers), (700, 700, in_source, 0)
+    config, pixels = VoteConfig(candidates=NAMES[::2], prior_powers=powers), (700, 700, in_source, 0)
     places, agreed = [(domain.videos[0], k) for k in range(2)], Disputes(areas=dict.fromkeys(NAMES[::2], PIXELS))
     vote = Vote.of(config, predict, places, agreed, pixels, domain.size)
     labels = vote.labels(predict(places[0]), places[0])
     assert (labels[27, 41], labels[20, 8]) == (expected, BLUE)
-    assert ("a bias toward rare classes in the source model" in vote.notes(1.0)[-1]) == (expected == GREEN)
+    assert ("a bias toward rare classes in the source model" in vote.notes()[-1]) == (expected == GREEN)
 
 
-@pytest.mark.parametrize(("answer", "expected"), [(None, GREEN), (True, BLUE)])
-def test_calibration_spares_a_region_that_a_person_has_confirmed(domain, answer, expected):
+@pytest.mark.parametrize(("is_confirmed", "expected"), [(False, GREEN), (True, BLUE)])
+def test_calibration_spares_a_region_that_a_person_has_confirmed(domain, is_confirmed, expected):
     place, unsure = (domain.videos[0], 0), sure(blind(0)).lerp(sure(right(0)), 0.65)
     where = {"frame": 0, "point": (8 / 48, 20 / 32), "label": BLUE, "area": 30}
-    region = Dispute(candidate=PRETRAINED, missed_by=[TAUGHT], likeness=1.0, answer=answer, **where)
-    kept = {place[0].frames[0].image: [region]}
-    vote = Vote(CONFIG, {PRETRAINED: 0.8}, PIXELS, domain.size, kept=kept, powers={PRETRAINED: 1.0})
+    region = Dispute(candidate=PRETRAINED, missed_by=[TAUGHT], likeness=1.0, answer=True, **where)
+    confirmed = {place[0].frames[0].image: [region] * is_confirmed}
+    vote = Vote(CONFIG, {PRETRAINED: 0.8}, PIXELS, domain.size, confirmed=confirmed, powers={PRETRAINED: 1.0})
     assert vote.labels(Prediction({TAUGHT: sure(blind(0)), PRETRAINED: unsure}), place)[20, 8] == expected

@@ -64,12 +64,7 @@ def test_a_look_alike_is_outvoted_although_its_candidate_is_the_most_consistent(
 
 
 def test_a_candidate_that_consistently_misses_a_true_thing_is_outvoted(tmp_path):
-    assert vote_on(tmp_path, BLUE, with_thing, scene, sure_likeness=9).labels == {BLUE}
-
-
-def test_a_region_that_is_just_like_its_class_wins_even_without_a_vote(tmp_path):
-    found = vote_on(tmp_path, BLUE, with_thing, scene, min_likeness=9)
-    assert (found.labels, found.vote.weights) == ({BLUE}, {"source_model": 1})
+    assert vote_on(tmp_path, BLUE, with_thing, scene).labels == {BLUE}
 
 
 def test_conflicting_evidence_is_a_doubt_with_one_example_of_each_kind_of_thing(tmp_path):

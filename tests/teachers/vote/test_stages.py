@@ -82,7 +82,7 @@ def test_a_candidates_student_is_kept_and_nothing_is_done_twice(place):
 
 
 def test_another_count_repeats_only_the_labels(place):
-    assert labeled(place, vote={"dispute": 0.5}) == {"labels"}
+    assert labeled(place, vote={"time_decay": 0.5}) == {"labels"}
 
 
 def test_a_students_training_is_what_the_settings_say_and_otherwise_the_pretraining(place):

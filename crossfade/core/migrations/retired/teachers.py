@@ -21,6 +21,8 @@ RETIRED: dict[str, object] = {
     "teachers.*.rules.sharpness": 12.0,
     "teachers.*.rules.steepness": 15.0,
     "teachers.*.rules.synonym_cosine": 0.94,
+    "teachers.*.vote.dispute": ...,
     "teachers.*.vote.min_weight": 0.03,
     "teachers.*.vote.sharpness": 6.0,
+    "teachers.*.vote.sure_likeness": ...,
 }

@@ -42,7 +42,8 @@ networks:
     preset: dinov2_tuned
     start: street-dinov2
     shrink: 1.0
-    pretraining: {training: {crop: [144, 192]}}
+    pretraining: {method: {new_head: 0.5}, training: {steps: 480, crop: [144, 192], optimizer: {encoder_multiplier: 0.04}}}
+    adaptation: {steps: 240, optimizer: {encoder_multiplier: 0.02}}
 
 teachers:              # they write pseudo-labels for the target before a recipe is trained
   dinov2:
@@ -50,10 +51,9 @@ teachers:              # they write pseudo-labels for the target before a recipe
     street_head: true  # it starts from the head that has learned rendered streets, like the source
     propagate: null    # as far as the optical flow carries the labels
     vote:
-      candidates: [teacher, refined_teacher, recolored]
+      candidates: [teacher, refined_teacher, source_model]
       scored_frames: 40
       prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
-      dispute: 1.0
     rules: {patch_weight: 1.0}
 
 pretraining:           # trains the source model on the augmented source; the report lists it as source_only
@@ -92,6 +92,6 @@ recipes:
     network: lite0
     method: {name: supervised, domain: target}
   adapted: {preset: tuned_mean_teacher, network: dinov2_small, training: {crop: [144, 192]}, control: control}   # the default recipe
-  control: {preset: tuned_source, network: dinov2_small, training: {crop: [144, 192]}}
+  control: {preset: tuned_source, network: dinov2_small, training: {steps: 240, crop: [144, 192]}}
 
 continued: {}          # recipes that start from another recipe's model, which they name as `start`

@@ -20,7 +20,8 @@ optical_flow:
 networks:
   dinov2_base:
     preset: dinov2_base_tuned
-    pretraining: {training: {crop: &crop [448, 448]}}
+    pretraining: {method: {new_head: 0.5}, training: {steps: 8000, crop: &crop [448, 448], optimizer: {encoder_multiplier: 0.04}}}
+    adaptation: {steps: 4000, optimizer: {encoder_multiplier: 0.02}}
   resnet101_deep:      # with STCL's head
     kind: deeplab_v2
     head: layer7
@@ -51,12 +52,9 @@ teachers:
     propagate: null    # as far as the optical flow carries the labels
     rules: {patch_weight: 1.0}
     vote:
-      candidates: [teacher, refined_teacher, recolored]
-      students:
-        recolored: {method: {name: mean_teacher, new_head: false, recolor: 0.5}}
+      candidates: [teacher, refined_teacher, source_model]
       scored_frames: 40
       prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
-      dispute: 1.0
 
 pretraining: {}
 adaptation: {}
@@ -65,7 +63,7 @@ recipes:
   control:
     preset: tuned_source
     network: dinov2_base
-    training: {steps: 8000, batch: 8, crop: *crop, optimizer: {warmup: 150}}
+    training: {steps: 4000, batch: 8, crop: *crop, optimizer: {warmup: 150}}
   adapted: {preset: base_mean_teacher, network: dinov2_base, training: {crop: *crop}, control: control}
   tps_deep:            # stcl starts from it
     network: resnet101_deep
