@@ -43,7 +43,8 @@ def params_of(experiment: str) -> Params:
     """An experiment; that of the default recipe has it under its presets' names, beside those of stored projects."""
     raw = parse(experiment_text(experiment))
     if experiment == "street_dinov2":
-        recipes = raw["recipes"]
+        recipes, network = raw["recipes"], raw["networks"]["dinov2_small"]
+        del network["adaptation"], network["pretraining"]  # stored projects have those of the preset
         for name in ("detail_stcl", "detail_source"):
             recipes[name] = {"preset": name, "network": "dinov2_small", "training": {"crop": [144, 192]}}
         recipes["tuned_mean_teacher"] = recipes.pop("adapted") | {"control": "tuned_source"}
