@@ -97,7 +97,7 @@ stages:
     meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true}   # from its feature cache
 
   # These two do nothing unless a recipe of the network learns from the teacher, which `learned` says.
-  candidates:   # trains the students that vote beside a teacher, and stores the probabilities of all who vote
+  candidates:   # stores the probabilities of all who vote on the pseudo-labels, after training any further students
     matrix: {pair: "${pairs}", teacher: "${teachers}", network: "${networks}", seed: "${seeds}"}
     cmd: python -m stages.candidates ${item}
     params:

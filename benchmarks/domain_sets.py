@@ -80,11 +80,12 @@ class LabeledSet:
             _link(image, folder / image.parent.name / image.name)
         return sorted(folder.iterdir())
 
-    def as_source(self, folder: Path) -> Path:
+    def as_source(self, folder: Path, has_clips: bool = False) -> Path:
         """Write the set as `--source` reads it, without the names of its classes."""
         for image, label in self.pairs:
-            _link(image, folder / "images" / image.name)
-            if not (file := folder / "labels" / label.name).is_file():
+            clip = image.parent.name if has_clips else ""
+            _link(image, folder / "images" / clip / image.name)
+            if not (file := folder / "labels" / clip / label.name).is_file():
                 write_png(file, self.read_ids(label))
         return folder
 

@@ -13,6 +13,7 @@ class Pair:
         is_video: whether the target consists of clips, all of whose frames are scored.
         unseen: sets with the same classes in other scenes.
         is_street: whether the bundled street model is adapted, without class names.
+        has_video_source: whether the source consists of clips too.
     """
 
     source: str | None
@@ -21,6 +22,7 @@ class Pair:
     is_video: bool = False
     unseen: Sequence[str] = ()
     is_street: bool = False
+    has_video_source: bool = False
 
 
 PAIRS = {
@@ -45,8 +47,8 @@ PAIRS = {
     "polyps": Pair("polyps_sim", "polyps_real", True),
     "brain": Pair("brain_sim", "brain_real", True),
     "people": Pair("people_sim", "people_real", True, is_video=True),
-    "dirt": Pair("dirt_sim", "dirt_real", is_video=True),
-    "corridor": Pair("corridor_sim", "corridor_real", is_video=True),
+    "dirt": Pair("dirt_sim", "dirt_real", is_video=True, has_video_source=True),
+    "corridor": Pair("corridor_sim", "corridor_real", is_video=True, has_video_source=True),
     "city": Pair("idda", "city"),
     "camvid_clip": Pair("idda", "camvid_clip", is_video=True),
     "belt": Pair("belt_sim", "belt_real", True, is_video=True),

@@ -1,4 +1,4 @@
-"""Train the students that vote beside a teacher, and store the probabilities of all who vote.
+"""Store the probabilities of all who vote on the pseudo-labels, after training any further students.
 
     python -m stages.candidates --pair NAME --teacher NAME --network NAME --seed N
 

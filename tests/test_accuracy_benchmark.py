@@ -1,6 +1,8 @@
 """The rows of `python -m benchmarks.accuracy`, with tiny networks on a few frames."""
 
 import shutil
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -10,13 +12,16 @@ from helpers.small_adaptation import part
 
 import crossfade as cf
 from benchmarks import accuracy, domain_sets
-from benchmarks.ablations import rules, vote
+from benchmarks.ablations import rules
+from benchmarks.panel import __main__ as panel
+from benchmarks.panel import case, jobs
 from benchmarks.rows import distilling, retraining, trial, zero_shot
 from crossfade.cli.main import main as crossfade
 from crossfade.core.errors import UserError
 from crossfade.core.files import read_json, write_json, write_png
 from crossfade.media.images import read_label
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.config.presets import merged
 from crossfade.teachers.encoded import build_network
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]
@@ -103,26 +108,53 @@ def test_the_belt_is_rendered_and_adapted_to_under_other_names(belt):
     assert model.classes.index("conveyor") > 0
 
 
-def test_each_way_to_retrain_a_result_gives_another_model(belt):
-    rows = ["not_carried", "stcl", "clips", "aligned", "tuned1"]
-    assert accuracy.main([*belt, "--rows", "control", *rows]) == 0
-    adapted, folders = Path("work/models/belt-adapted-0"), {row: f"work/models/belt-{row}-0" for row in rows}
+def test_a_result_is_fine_tuned_beside_its_control(belt):
+    assert accuracy.main([*belt, "--rows", "control", "tuned1"]) == 0
+    adapted = Path("work/models/belt-adapted-0")
     assert weights(adapted / "models/source") == weights(part(adapted, "control"))
     assert "miou" in result("belt-control")
-    assert len({*map(weights, [adapted, adapted / "models/source", *folders.values()])}) == 2 + len(rows)
-    assert [row for row in rows if cf.load_model(folders[row]).network.past] == ["clips"]
-    for way in ("no_time", "no_renewal"):  # a vote of untrained students may leave them nothing to change
-        with retraining.edited(adapted, retraining.WAYS[way]) as project:
-            assert project.params != cf.read_params(adapted / "params.yaml")
+    assert len({*map(weights, [adapted, adapted / "models/source", "work/models/belt-tuned1-0"])}) == 3
 
 
-def test_the_ablations_read_the_result_of_the_row_adapted(belt, capsys):
+def test_the_panel_trains_each_row_once_and_resumes(belt, monkeypatch, capsys):
+    monkeypatch.setattr(jobs, "ProcessPoolExecutor", lambda workers, context: ThreadPoolExecutor(1))
+    monkeypatch.setattr(case, "make_plan", lambda given, plan=case.make_plan: small(plan(given)))
+    rows = ["stcl", "stcl_frames", "mic_slow", "no_pasting", "not_carried"]
+    words = [*belt, "--steps", "2", "--rows", *rows, "--vote"]
+    panel.main(words)
+    said, models = capsys.readouterr().out, Path("work/projects/belt/artifacts/models/own")
+    assert all(f"| {row} |" in said for row in ("control", "adapted", *rows, "source_model", "no rejection"))
+    assert len({weights(models / row / "seed-0") for row in ("control", "adapted", *rows)}) == 2 + len(rows)
+    assert [row for row in rows if cf.load_model(models / row / "seed-0").network.past] == ["stcl"]
+    assert len([*Path("work/sheets").iterdir()]) == 3
+    shutil.rmtree(models)
+    panel.main(words)
+    assert not models.exists()
+
+
+def small(plan):
+    crop = {"crop": [32, 32]}
+    changes = {
+        "pairs": {"own": {"size": [64, 96]}},
+        "networks": {"dinov2_small": {"shrink": 1.0, "pretraining": {"training": crop}}},
+        "recipes": {name: {"training": crop} for name in plan.sections["recipes"]},
+    }
+    return replace(plan, sections=merged(plan.sections, changes), size=(64, 96))
+
+
+def test_a_failed_job_stops_only_those_that_need_it(tmp_path):
+    def job(name, *needs):
+        return jobs.Job((tmp_path / name).mkdir, needs)
+
+    with pytest.raises(UserError, match="2 jobs are not done, such as failing"):
+        jobs.run_all({"failing": job("no/folder"), 1: job("after", "failing"), 2: job("a/b", 3), 3: job("a")}, 2)
+    assert ((tmp_path / "a/b").is_dir(), (tmp_path / "after").exists()) == (True, False)
+
+
+def test_the_rules_are_ablated_in_the_result_of_the_row_adapted(belt, capsys):
     with pytest.raises(UserError, match="belt-adapted-0 is missing"):
-        vote.main(belt)
+        rules.main(belt)
     assert accuracy.main([*belt, "--rows", "adapted"]) == 0
-    capsys.readouterr()
-    assert vote.main(belt) == 0
-    assert "| recolored | best candidate | by consistency |" in capsys.readouterr().out
     assert rules.main([*belt, "--rows", "centering: 0"]) == 0
     assert "| centering: 0 |" in capsys.readouterr().out
 

@@ -18,7 +18,7 @@ def test_the_runner_passes_the_arguments_on(name, capsys):
     assert name in usage
 
 
-@pytest.mark.parametrize("name", ["accuracy", "ablations.rules", "ablations.vote"])
+@pytest.mark.parametrize("name", ["accuracy", "ablations.rules", "panel"])
 def test_a_module_runs_as_a_command(name, monkeypatch, capsys):
     monkeypatch.setattr(sys, "argv", [name, "--help"])
     with pytest.raises(SystemExit, match=r"^0$"):

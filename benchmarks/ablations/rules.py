@@ -3,7 +3,7 @@
     python -m benchmarks.ablations.rules --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER
 
 It takes the teachers' options and their cached features from the results that `benchmarks.accuracy` has left in the
-work folder. Each head is scored on frames of the second half. Several processes may share `--work` if they have other
+work folder. Each head is scored on frames of the first half. Several processes may share `--work` if they have other
 `--pairs`.
 """
 
@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from statistics import mean
 from tempfile import TemporaryDirectory
 from typing import Any
 
@@ -24,7 +23,7 @@ from benchmarks.drives import as_domain
 from benchmarks.pairs import PAIRS
 from benchmarks.rows.retraining import open_result
 from benchmarks.rows.trial import adapted_result
-from benchmarks.tables import kept, print_table
+from benchmarks.tables import kept, print_changes
 from crossfade.cli.command import run
 from crossfade.core.spacing import spread_evenly
 from crossfade.data.confusion import ConfusionMatrix
@@ -41,7 +40,7 @@ CASES = (
 )  # fmt: skip
 """The first halves of the first nine have chosen the rules."""
 SCORED = 20
-"""Frames of a second half, which are evenly spaced."""
+"""Frames of a first half, which are evenly spaced."""
 
 
 @dataclass(frozen=True)
@@ -100,7 +99,7 @@ class Case:
         with TemporaryDirectory() as folder:
             fit_teacher(config, pair.source, pair.target, None, context, Path(folder), ablation.seed)
             teacher = load_fitted(Path(folder), context)
-            for image, label in spread_evenly(self.target.second_half.pairs, SCORED):
+            for image, label in spread_evenly(self.target.first_half.pairs, SCORED):
                 domain, truth = as_domain(image, context.label_space), torch.from_numpy(self.target.read_ids(label))
                 probabilities = upsample(teacher.predict(domain, (domain.videos[0], 0))[None], truth.shape)
                 matrix.update(best_classes(probabilities)[0], truth.long())
@@ -114,22 +113,12 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--rows", nargs="+", choices=ABLATIONS, default=[*ABLATIONS])
     options = parser.parse_args(words)
     sets, work = find_sets(options), options.work.absolute()
-    columns = []
+    columns = {}
     for name in options.pairs:
         case = Case(sets[PAIRS[name].target], open_result(adapted_result(work, name)), work / "rules" / name)
-        columns.append({row: case.miou(row) for row in (ALL_RULES, *options.rows)})
-    print_table(["teacher", *options.pairs, "mean"], [_row(row, columns) for row in columns[0]])
+        columns[name] = {row: case.miou(row) for row in (ALL_RULES, *options.rows)}
+    print_changes("teacher", columns, ALL_RULES)
     return 0
-
-
-def _row(name: str, columns: Sequence[dict[str, float | None]]) -> list[str]:
-    """The mIoU with all rules, or the differences from it; a rule that does not apply counts as 0 in the mean."""
-    if name == ALL_RULES:
-        values = [each[name] for each in columns]
-        return [name, *(f"{value:.1f}" for value in (*values, mean(values)))]
-    changes = [None if each[name] is None else each[name] - each[ALL_RULES] for each in columns]
-    cells = (*changes, mean(change or 0.0 for change in changes))
-    return [name, *("" if change is None else f"{change:+.1f}" for change in cells)]
 
 
 if __name__ == "__main__":

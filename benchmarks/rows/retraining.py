@@ -16,49 +16,11 @@ from crossfade.datasets import prepare_data_set
 from crossfade.datasets.source_folder import source_config
 from crossfade.pipeline.adaptation.project import Project
 from crossfade.pipeline.config.presets import merged, with_presets
-from crossfade.pipeline.config.students import ADAPTED, CONTROL, PAIR, TEACHER
+from crossfade.pipeline.config.students import CONTROL, PAIR
 from crossfade.pipeline.fit import method_and_domains, train
 from crossfade.pipeline.run import Run
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer
-
-STCL = {
-    "name": "stcl",
-    "teacher": {"kind": "pseudo_labels", "name": TEACHER, "class_balance": 0.25, "deploy": "student"},
-    "labels": {"weighting": "none"},
-    "self_training": 1.0,
-    "alternate": True,
-    "source_weight": 0.0,
-    "rare_classes": {"temperature": 0.1, "uniform": 0.5},
-    "class_balance": 0.25,
-    "aux_weight": 0.5,
-    "dice_weight": 1.0,
-    "mixing": {"directions": ["S->S", "S->T"], "long_tail": 0},
-    "feature_blend": {"level": "off"},
-    "alignment": {"kind": "off"},
-    "color_transfer_probability": 0.0,
-    "augment": "by_domain",
-    "source_geometric": {"scale": [0.9, 1.4]},
-    "source_photometric": {
-        "brightness": 0.5, "contrast": 0.5, "saturation": 0.6, "gamma": 0.5, "noise": 0.02, "blur_sigma": [0.3, 1.2],
-    },
-    "mix_photometric": {
-        "brightness": 0.2, "contrast": 0.2, "saturation": 0.2, "hue": 0.02, "gamma": 0.1, "grayscale": 0.0, "blur": 0.0,
-        "noise": 0.0,
-    },
-    "batch_norm": {"statistics": "source", "student": "fixed"},
-}  # fmt: skip
-"""STCL's mixing of single frames, on the default's pseudo-labels."""
-ALL_DIRECTIONS = {"mixing": {"directions": ["S->S", "S->T", "T->S", "T->T"]}}
-WAYS: dict[str, dict[str, Any]] = {
-    "not_carried": {"teachers": {TEACHER: {"propagate": 0}}},
-    "no_time": {"teachers": {TEACHER: {"vote": {"time_decay": 0.0}}}},
-    "no_renewal": {"recipes": {ADAPTED: {"method": {"anchor": 1.0}}}},
-    "stcl": {"recipes": {ADAPTED: {"method": STCL}}},
-    "clips": {"recipes": {ADAPTED: {"method": merged(STCL, ALL_DIRECTIONS), "temporal": "fusion"}}},
-    "aligned": {"recipes": {ADAPTED: {"method": STCL | {"alignment": {"kind": "mmd", "spans": [1]}}}}},
-}
-"""What each of these rows changes in params.yaml."""
 
 
 def open_result(result: Path) -> Project:
@@ -68,14 +30,8 @@ def open_result(result: Path) -> Project:
 
 @contextmanager
 def edited(result: Path, changes: Mapping[str, Any]) -> Iterator[Project]:
-    """Copy a result without DVC's and MLflow's files, and merge `changes` into its params.yaml.
-
-    A method that they name takes the place of the recipe's, whose options it would not know.
-    """
+    """Copy a result without DVC's and MLflow's files, and merge `changes` into its params.yaml."""
     sections = with_presets(parse(read_text(result / FILE)))
-    for name, recipe in changes.get("recipes", {}).items():
-        if "name" in recipe.get("method", ()):
-            del sections["recipes"][name]["method"]
     with TemporaryDirectory(dir=result.absolute().parent) as folder:
         shutil.copytree(result, folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("dvc.*", ".dvc", "ml*"))
         Path(folder, FILE).write_text(dump(merged(sections, changes), sort_keys=False), encoding="utf-8")

@@ -12,7 +12,7 @@ import numpy as np
 from benchmarks.pairs import Pair
 from benchmarks.rows.distilling import VARIANTS
 from benchmarks.rows.persons import answer_until, true_labels
-from benchmarks.rows.retraining import WAYS, train_edited, train_supervised
+from benchmarks.rows.retraining import train_edited, train_supervised
 from benchmarks.rows.strokes import fixes, strokes
 from benchmarks.rows.trial import Result, Trial
 from benchmarks.rows.unet import UNet
@@ -25,7 +25,7 @@ from crossfade.core.spacing import spread_evenly
 from crossfade.media.images import read_image
 from crossfade.pipeline.adaptation.layout import model_folder
 from crossfade.pipeline.adaptation.teaching import open_lesson
-from crossfade.pipeline.config.students import ADAPTED, DISTILLED
+from crossfade.pipeline.config.students import DISTILLED
 
 ANSWERS = 40
 BUNDLED = ("street-lite0", "street-dinov2", "street-dinov2-base")
@@ -146,10 +146,6 @@ def _fine_tuned(trial: Trial, row: str, count: int | None = None) -> None:
     train_supervised(_finished(trial), trial.folder("models", row), frames)
 
 
-def _other_way(trial: Trial, row: str) -> None:
-    train_edited(_finished(trial), trial.folder("models", row), ADAPTED, WAYS[row])
-
-
 def _unet(trial: Trial, row: str) -> Result:
     adapted = result(replace(trial, seed=trial.options.seeds[0]), "adapted")
     unet = UNet(len(trial.target.classes), tuple(adapted["size"]) if row == "unet" else None, trial.seed)
@@ -195,8 +191,7 @@ ROWS = {
     "oracle": Row(_fine_tuned, _has_source),
     "numbered": Row(_numbered, _has_source),
     "shuffled": Row(_shuffled, _has_source),
-    **dict.fromkeys(WAYS, Row(_other_way, _has_source)),
     "before": Row(Trial.adapt),
 }
-OF_DEFAULT_STUDENT = ("control", "tuned1", "tuned4", "oracle", *WAYS)
-"""The rows that need the control or the vote, which no other `--student` has."""
+OF_DEFAULT_STUDENT = ("control", "tuned1", "tuned4", "oracle")
+"""The rows that need the control, which no other `--student` has."""

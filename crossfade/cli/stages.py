@@ -113,7 +113,7 @@ def teach(options: argparse.Namespace) -> None:
 
 @stage("pair", "teacher", "network", "seed")
 def candidates(options: argparse.Namespace) -> None:
-    """Train the students that vote beside a teacher, and store the probabilities of all who vote."""
+    """Store the probabilities of all who vote on the pseudo-labels, after training any further students."""
     names = options.pair, options.teacher, options.network, options.seed
     if _is_left_unused(options, Workspace().candidates(*names)):
         return

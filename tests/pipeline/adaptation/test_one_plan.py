@@ -115,7 +115,7 @@ def test_the_plans_are_equal(kind, classes, words, lean, monkeypatch):
         differing = {key for key, value in whole(project, name).items() if value != whole(result, name)[key]}
         assert differing == (set() if lean or kind == "stills" else {"flow"})  # STCL also reads two frames back
     adapted, control = map(project.training_of, ("adapted", project.recipes["adapted"].control))
-    assert control.steps == result.network_of("adapted").pretraining.training.steps + adapted.steps
+    assert control.steps == adapted.steps == result.network_of("adapted").pretraining.training.steps / 2
     assert (control.batch, control.crop, control.seed_offset) == (adapted.batch, adapted.crop, 1000)
     assert [*project.recipes] == [*result.recipes, *["stcl"] * (not lean)]
     assert [*result.recipes] == ["control", "adapted"]

@@ -12,7 +12,7 @@ from helpers.toy_lines import CLASSES, draw_lines, write_pan, write_source
 
 import crossfade as cf
 from crossfade.cli.main import main
-from crossfade.core.files import read_json, write_json, write_png
+from crossfade.core.files import write_png
 from crossfade.data.dataset import Domain, frame_to_tensor
 from crossfade.data.label_space import OWN
 from crossfade.data.manifest import Manifest
@@ -83,7 +83,7 @@ def test_the_size_follows_the_source_and_nothing_is_done_twice(place, capsys):
     model, settings = cf.load_model("adapted"), yaml.safe_load(Path("adapted/settings.yaml").read_text())
     assert (model.config.frame.kind, model.size, model.network.frame.shrink) == ("detailed_vit", (120, 160), 2.5)
     assert {name: each["training"]["steps"] for name, each in settings["recipes"].items()} == {
-        "control": 6,
+        "control": 3,
         "adapted": 3,
     }
     assert cf.load_model("adapted/models/teacher").size == (48, 64)
@@ -191,7 +191,7 @@ def test_it_is_adapted_further_with_its_size_and_its_branch(place, source, metho
 
 
 def test_the_pretrained_student_has_its_say_in_the_verdict(place, monkeypatch):
-    monkeypatch.setattr(Vote, "winners", lambda vote, *_: np.ones(vote.size))
+    monkeypatch.setattr(Vote, "labels", lambda vote, *_: np.ones(vote.size, np.uint8))
     references, score = [], compare._mean_iou
     monkeypatch.setattr(compare, "_mean_iou", lambda *given: references.append(given[1]) or score(*given))
     assert adapt(place, "--model", "adapted", out="further") == 0
