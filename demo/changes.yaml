@@ -6,7 +6,7 @@ pairs:
 
 networks:
   mobilenet: {preset: mobilenet}
-  dinov2_small: {shrink: 1.0, pretraining: {training: &short {steps: 120, crop: [128, 128]}}}
+  dinov2_small: {shrink: 1.0, pretraining: {training: {steps: 240, crop: &crop [128, 128]}}, adaptation: {steps: 120}}
 
 teachers:
   dinov2: {size: [288, 384], frames: 12, source_frames: 12}
@@ -34,8 +34,8 @@ recipes:               # all are scored with temporal smoothing (`steady`), whic
       feature_blend: {level: "off"}
       alignment: {spans: [1]}
     training: {batch: 2}
-  adapted: {training: *short}
-  control: {training: {<<: *short, steps: 240}}
+  adapted: {training: &short {steps: 120, crop: *crop}}
+  control: {training: *short}
   oracle:              # the only one that reads the footage's labels, with the loss of the default recipe
     network: mobilenet
     steady: true
