@@ -15,20 +15,21 @@ from crossfade.data.label_space import IGNORE
 from crossfade.media.images import read_image, read_label
 from crossfade.media.thumbnails import thumbnail
 from crossfade.pipeline.adaptation.footage import thumbnail_of
+from crossfade.pipeline.adaptation.plan import read_plans
 from crossfade.pipeline.adaptation.project import Project
 from crossfade.pipeline.candidates import Labeling
 from crossfade.pipeline.config.students import ADAPTED, TEACHER
 from crossfade.teachers.vote.count import Vote
 
 DEFAULT, NO_REGIONS = "the vote", "no region score"
+CANDIDATES = read_plans()["recipes"]["source"]["teacher"]["vote"]["candidates"]
 WAYS = {
     DEFAULT: {},
     NO_REGIONS: {},
     "no time": {"time_decay": 0.0},
     "no calibration": {"prior_powers": (0.0,)},
     "no rejection": {"false_likeness": -math.inf},
-    "no refined teacher": {"candidates": ("teacher", "source_model")},
-    "no plain teacher": {"candidates": ("refined_teacher", "source_model")},
+    **{f"no {name}": {"candidates": tuple(each for each in CANDIDATES if each != name)} for name in CANDIDATES},
 }
 """What each way changes in the options of the vote."""
 

@@ -185,7 +185,10 @@ def _train_students(labeling: Labeling, vote: VoteConfig, runtime: Runtime) -> d
 
 def _predict(labeling: Labeling, vote: VoteConfig, folders: dict[str, Path], runtime: Runtime) -> None:
     pair, labeler = labeling.pair, labeling.labeler(runtime)
-    students = {name: Student.of(load_model(each).network, labeler.context) for name, each in folders.items()}
+    assert pair.source is not None
+    students = {
+        name: Student.of(load_model(each).network, pair.source, labeler.context) for name, each in folders.items()
+    }
     for student in students.values():
         student.features.grows &= labeler.keeps_features
     candidates = {name: CANDIDATES[name](students, pair.class_pixels) for name in vote.candidates}

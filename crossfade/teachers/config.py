@@ -129,8 +129,8 @@ class VoteConfig(Section):
     """Who votes on the pseudo-labels, and how the votes are counted.
 
     Attributes:
-        candidates: Who votes: any of "teacher", "refined_teacher", "source_model", "restyled" and "recolored", and
-            those that an extension adds.
+        candidates: Who votes: any of "teacher", "refined_teacher", "source_model", "color_matched", "restyled" and
+            "recolored", and those that an extension adds.
         students: The trainings of those candidates that have a student of their own, by the candidates' names. An
             entry replaces the default of that name.
         scored_frames: The largest number of frames on which the scale consistency is measured.

@@ -42,7 +42,7 @@ from crossfade.training.tracking.provenance import read_run
 
 MAX_HELD_OUT_FRAMES, MAX_SOURCE_FRAMES = COMPARED_FRAMES, 4
 """The largest numbers of held-out frames and of source frames that the two models are compared on."""
-VOTE = VoteConfig(candidates=("teacher", "refined_teacher", SOURCE_MODEL))
+VOTE = VoteConfig(candidates=("teacher", "refined_teacher", SOURCE_MODEL, "color_matched"))
 """The vote on held-out frames, among the candidates that need no training."""
 
 Voted = Callable[[Place], np.ndarray]
@@ -107,11 +107,11 @@ def vote_on(pair: DomainPair, params: Params, seed: int, teacher: Teacher, conte
     folders = (pair.workspace.pretrained(pair.name, name, seed) for name in params.networks)
     if (folder := next((each for each in folders if can_vote(pair, each)), None)) is None:
         return None
-    student, held_out = Student.of(load_model(folder, pair.label_space).network, context), pair.held_out
+    assert pair.source is not None
+    student, held_out = Student.of(load_model(folder, pair.label_space).network, pair.source, context), pair.held_out
     candidates = {name: CANDIDATES[name]({SOURCE_MODEL: student}, pair.class_pixels) for name in VOTE.candidates}
     predict = cache(Predictor(candidates, teacher, held_out, student.coarse(held_out).size).predict)
     places = _compared_frames(held_out)
-    assert pair.source is not None
     regions = RegionJudge(held_out, places, predict, VOTE.candidates, embeddings_by(teacher, folder, context))
     disputes = regions.disputes(pair.source, MAX_HELD_OUT_FRAMES)
     vote = Vote.of(VOTE, predict, places, disputes, pair.class_pixels, held_out.size)

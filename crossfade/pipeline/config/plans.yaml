@@ -28,7 +28,7 @@ recipes:
       propagate: null  # as far as the optical flow carries them
       rules: {patch_weight: 1.0}   # where regions fail, the detail branch draws the outlines
       vote:
-        candidates: [teacher, refined_teacher, source_model]
+        candidates: [teacher, refined_teacher, source_model, color_matched]
         scored_frames: 40   # with 8, the choice of frames can decide a close vote
         prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
   names:               # a head on a frozen DINOv2 learns the teacher's pseudo-labels

@@ -12,6 +12,7 @@ _CLASSES = {
     "teacher": "candidates.PlainTeacher",
     "refined_teacher": "candidates.RefinedTeacher",
     "source_model": "candidates.SourceModel",
+    "color_matched": "candidates.MatchedModel",
     "restyled": "candidates.RestyledModel",
     "recolored": "candidates.RecoloredModel",
 }

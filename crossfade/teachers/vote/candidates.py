@@ -53,6 +53,20 @@ class SourceModel(Candidate):
 
 
 @final
+class MatchedModel(Candidate):
+    """The source model on frames that are given the source's mean color and contrast.
+
+    It then finds what is only fainter or darker in the target, but can invent things in a frame that shows nothing.
+    """
+
+    title = "the source model in its own colors"
+
+    def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
+        """See Candidate."""
+        return self.students[SOURCE_MODEL].predict(domain, place, matched=True)
+
+
+@final
 class RestyledModel(Candidate):
     """The source model, trained further on the source in the target's colors, which helps on some pairs only.
 

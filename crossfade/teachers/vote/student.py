@@ -7,6 +7,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from crossfade.data.colors import Colors
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.models.frame.detailed_vit import find_detailed, reduced, reduced_size, shrink_of
 from crossfade.models.frame.merged_classes import MergedClasses
@@ -19,31 +20,40 @@ from crossfade.teachers.base import TeacherContext
 
 @dataclass(frozen=True)
 class Student:
-    """A network with a detail branch, in eval mode. Several threads may use it."""
+    """A network with a detail branch, in eval mode. Several threads may use it.
+
+    Attributes:
+        colors: those of the source that it has learned.
+    """
 
     network: VideoNetwork
     features: FeatureCache
+    colors: Colors
 
     @classmethod
-    def of(cls, network: VideoNetwork, context: TeacherContext) -> Self:
+    def of(cls, network: VideoNetwork, source: Domain, context: TeacherContext) -> Self:
         """Move a network to the context's device, and let it share the teacher's cache."""
         coarse = frozen_vit(network.to(context.device).eval())
         features = FeatureCache(coarse, context.cache / FEATURES, Precision.fastest(context.device))
         # The features of an encoder that has learned would serve no other model.
         features.grows = not any(each.requires_grad for each in coarse.encoder.parameters())
-        return cls(network, features)
+        return cls(network, features, Colors.of_domain(source))
 
     def coarse(self, domain: Domain) -> Domain:
         """Return a domain at the size at which the student's encoder reads it."""
         return domain.at(reduced_size(domain.size, shrink_of(self.network.frame)))
 
     @torch.no_grad()
-    def predict(self, domain: Domain, place: Place, hints: Tensor | None = None) -> Tensor:
-        """Return a frame's probabilities (K, h, w) on the CPU; the scores `hints` (K, H, W) replace the head's."""
+    def predict(self, domain: Domain, place: Place, hints: Tensor | None = None, matched: bool = False) -> Tensor:
+        """Return a frame's probabilities (K, h, w) on the CPU; the scores `hints` (K, H, W) replace the head's.
+
+        If `matched`, the frame first gets the colors of the source.
+        """
         model, coarse, own = self.network.frame, self.features.model, domain.undistorted(place[0])
         detailed, device = find_detailed(model), coarse.mean.device
         assert detailed is not None
-        _, frame = frame_to_tensor(own.image(*place), own.size)
+        image = own.image(*place)
+        _, frame = frame_to_tensor(self.colors.given_to(image) if matched else image, own.size)
         small = reduced(frame, detailed.shrink)
         head = self._head(small) if hints is None else self._in_place_of_head(small, hints)
         logits: Tensor = detailed.detail(frame.to(device), head)[0]

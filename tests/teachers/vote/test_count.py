@@ -7,6 +7,7 @@ import pytest
 import torch
 from helpers.toy_video import scene, video_on_disk
 
+from crossfade.data.colors import Colors
 from crossfade.data.dataset import frame_to_tensor
 from crossfade.data.views import Zoomed, zoomed_labels
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
@@ -149,7 +150,7 @@ def test_the_branch_draws_what_the_head_is_told_and_otherwise_what_the_network_p
     frame = {"kind": "detailed_vit", "encoder": "test_vit", "pretrained": False, "channels": 16}
     network = build_video_network(VideoNetworkConfig(frame=frame, merging=merging), 4).eval()
     detailed, place, blue = find_detailed(network.frame), (domain.videos[0], 0), sure(np.full(domain.size, BLUE))
-    student = Student(network, FeatureCache(detailed.coarse, None))
+    student = Student(network, FeatureCache(detailed.coarse, None), Colors.of_domain(domain))
     assert student.predict(domain, place, blue)[BLUE].min() > 0.9
     torch.nn.init.normal_(detailed.detail.classifier.weight, std=10.0)
     own = network.frame(frame_to_tensor(domain.image(*place), domain.size)[1]).logits[0].softmax(0)

@@ -51,7 +51,7 @@ teachers:              # they write pseudo-labels for the target before a recipe
     street_head: true  # it starts from the head that has learned rendered streets, like the source
     propagate: null    # as far as the optical flow carries the labels
     vote:
-      candidates: [teacher, refined_teacher, source_model]
+      candidates: [teacher, refined_teacher, source_model, color_matched]
       scored_frames: 40
       prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
     rules: {patch_weight: 1.0}

@@ -52,7 +52,7 @@ teachers:
     propagate: null    # as far as the optical flow carries the labels
     rules: {patch_weight: 1.0}
     vote:
-      candidates: [teacher, refined_teacher, source_model]
+      candidates: [teacher, refined_teacher, source_model, color_matched]
       scored_frames: 40
       prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
 
