@@ -150,11 +150,12 @@ def test_the_branch_draws_what_the_head_is_told_and_otherwise_what_the_network_p
     frame = {"kind": "detailed_vit", "encoder": "test_vit", "pretrained": False, "channels": 16}
     network = build_video_network(VideoNetworkConfig(frame=frame, merging=merging), 4).eval()
     detailed, place, blue = find_detailed(network.frame), (domain.videos[0], 0), sure(np.full(domain.size, BLUE))
-    student = Student(network, FeatureCache(detailed.coarse, None), Colors.of_domain(domain))
+    student = Student(network, FeatureCache(detailed.coarse, None), Colors(np.full(3, 99.0), 20.0))
     assert student.predict(domain, place, blue)[BLUE].min() > 0.9
     torch.nn.init.normal_(detailed.detail.classifier.weight, std=10.0)
-    own = network.frame(frame_to_tensor(domain.image(*place), domain.size)[1]).logits[0].softmax(0)
-    torch.testing.assert_close(student.predict(domain, place), own, atol=1e-3, rtol=0)
+    for matched, image in enumerate([domain.image(*place), student.colors.given_to(domain.image(*place))]):
+        own = network.frame(frame_to_tensor(image, domain.size)[1]).logits[0].softmax(0)
+        torch.testing.assert_close(student.predict(domain, place, matched=bool(matched)), own, atol=1e-3, rtol=0)
 
 
 def test_a_far_worse_candidate_does_not_vote():
@@ -210,3 +211,12 @@ def test_calibration_spares_a_region_that_a_person_has_confirmed(domain, is_conf
     confirmed = {place[0].frames[0].image: [region] * is_confirmed}
     vote = Vote(CONFIG, {PRETRAINED: 0.8}, PIXELS, domain.size, confirmed=confirmed, powers={PRETRAINED: 1.0})
     assert vote.labels(Prediction({TAUGHT: sure(blind(0)), PRETRAINED: unsure}), place)[20, 8] == expected
+
+
+def test_a_faint_frame_is_read_in_the_colors_of_the_source(domain):
+    image = domain.image(domain.videos[0], 0)
+    faint, colors = image // 8 + np.uint8([90, 60, 20]), Colors.of(image)
+    assert np.abs(colors.given_to(faint).astype(int) - image).max() <= 8
+    assert np.ptp(colors.given_to(np.zeros_like(image)), (0, 1)).tolist() == [0, 0, 0]
+    student = SimpleNamespace(predict=lambda seen, place, matched: matched)
+    assert CANDIDATES["color_matched"]({PRETRAINED: student}, PIXELS).predict(domain, None, None) is True
