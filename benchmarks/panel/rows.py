@@ -39,6 +39,8 @@ def _default(**method: Any) -> Row:
 
 RATES = {"slow": 3e-4, "fast": 3e-3}
 """The learning rates that each method is tried with, beside the network's own of 1e-3."""
+FROZEN = {"steps": 240, "optimizer": {"encoder_multiplier": 0.02}}
+"""The pretraining of the row `recolored`, whose student then takes as many steps."""
 ROWS = {
     **{name: Row(name) for name in (CONTROL, ADAPTED, STCL, MIC)},
     **{
@@ -47,6 +49,11 @@ ROWS = {
         for speed, rate in RATES.items()
     },
     "stcl_frames": Row(STCL, {"temporal": None, "method": {"labels": {"over_optical_flow": "now"}}}),
+    "recolored": Row(
+        ADAPTED,
+        teacher={"vote": {"candidates": ["teacher", "refined_teacher", "recolored"]}},
+        network={"pretraining": {"method": {"new_head": True}, "training": FROZEN}},
+    ),
     "no_whole_frames": _default(whole_frames=0.0),
     "no_recoloring": _default(recolor=0.0),
     "no_pasting": _default(paste=0.0),
