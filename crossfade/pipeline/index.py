@@ -44,11 +44,8 @@ def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
     space, domains = pair.space, _domains(workspace, pair)
     records = _records(workspace, pair, domains)
     if (known := _recorded(workspace, name)) and _differ_only_in_code(known, records):
-        _write(
-            workspace,
-            name,
-            [new | {k: old[k] for k in FOUND if k in old} for old, new in zip(known, records, strict=True)],
-        )
+        found = [{key: each[key] for key in FOUND if key in each} for each in known]
+        _write(workspace, name, [record | kept for record, kept in zip(records, found, strict=True)])
         return [f"{name}: its data are as they were checked"]
     for domain in domains:
         check_files(domain.manifest)
@@ -110,14 +107,15 @@ def _without(records: Sequence[Record], keys: Collection[str]) -> list[Record]:
 
 
 def _differ_only_in_code(known: Sequence[Record], records: Sequence[Record]) -> bool:
-    """Compare records. The order of the target's splits counts, because it tells which one is scored."""
+    """Compare records. The order of the target's splits counts, because the last one is scored."""
     is_same_data = _without(known, FOUND + OF_CODE) == _without(records, OF_CODE)
     return is_same_data and [*known[1]["splits"]] == [*records[1]["splits"]] and _without(known, FOUND) != records
 
 
 def _domains(workspace: Workspace, pair: Pair) -> list[Domain]:
     """Return the source domain, if there is one, and the target domain, each with all splits that the pair uses."""
-    splits = ((pair.source_split,), tuple(dict.fromkeys((*pair.adapt_on, pair.evaluate_on))))[-len(pair.data_sets) :]
+    unscored = dict.fromkeys(split for split in pair.adapt_on if split != pair.evaluate_on)
+    splits = ((pair.source_split,), (*unscored, pair.evaluate_on))[-len(pair.data_sets) :]
     return [
         Domain(Manifest.load(workspace.data(name)), workspace.optical_flow(name), pair.space, pair.size, read)
         for name, read in zip(pair.data_sets, splits, strict=True)
