@@ -64,6 +64,8 @@ def check(command: str) -> None:
             module += "." + arguments[2]
         specification = importlib.util.find_spec(module)
         assert specification is not None
+        if module == "benchmarks.panel":  # a package
+            specification = importlib.util.find_spec(f"{module}.__main__")
         assert specification.origin is not None
         source = Path(specification.origin).read_text()
         shared = re.findall(r"^from benchmarks\.(\w+) import", source, flags=re.MULTILINE)  # which may declare options
